@@ -12,6 +12,8 @@ import (
 	"errors"
 	"io"
 	"regexp"
+
+	"quorate/internal/input/edited"
 )
 
 // Kind is the type of a file, by the name that operators use.
@@ -142,10 +144,10 @@ func read(f io.ReaderAt, at int64, n int) ([]byte, error) {
 var vmdkTitle = regexp.MustCompile(`^(# Disk DescriptorFile|version ?= ?[1-3])$`)
 
 // describesVMDK reports whether text is the descriptor of a VMware disk whose data is in other files (Virtual
-// Disk Format 5.0, "The Header"). Comments may come first. Windows' editors add a byte-order mark, and some programs omit the title.
+// Disk Format 5.0, "The Header"). Comments may come first. Some programs omit the title.
 func describesVMDK(text []byte) bool {
 	const most = 1 << 10 // the header must be within this many bytes
-	for line := range bytes.Lines(bytes.TrimPrefix(text[:min(len(text), most)], []byte("\ufeff"))) {
+	for line := range bytes.Lines(edited.Text(text[:min(len(text), most)])) {
 		line = bytes.TrimSpace(line)
 		if vmdkTitle.Match(line) {
 			return true

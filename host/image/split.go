@@ -60,11 +60,6 @@ func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
 	if err != nil || content == nil {
 		return nil, err
 	}
-	if label := vmdkEncoding.FindSubmatch(content); label != nil {
-		if plain, err := charset.Decode(string(label[1]), content); err == nil { // otherwise the names of the files may still match
-			content = plain
-		}
-	}
 	if isVirtualBoxChild(content) {
 		return nil, refuse("the disk %s", onlyVirtualBoxChanges)
 	}
@@ -105,7 +100,7 @@ func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
 	return d, nil
 }
 
-// readDescriptor returns the text of a descriptor, or nil. sectors is the size of the disk if the descriptor is embedded in its data
+// readDescriptor returns a descriptor in UTF-8, or nil. sectors is the size of the disk if the descriptor is embedded in its data
 // ("Hosted Sparse Extents").
 func readDescriptor(f io.ReaderAt, size int64) (text []byte, sectors int64, err error) {
 	head, err := read(f, 0, 1<<10)
@@ -124,11 +119,16 @@ func readDescriptor(f io.ReaderAt, size int64) (text []byte, sectors int64, err 
 	case !describesVMDK(head) || size > maxDescriptorSize:
 		return nil, 0, nil
 	}
-	text, err = read(f, at, int(size))
-	if text, _, _ = bytes.Cut(text, []byte{0}); len(text) == 0 {
+	if text, err = read(f, at, int(size)); err != nil {
 		return nil, 0, err
 	}
-	return text, sectors, err
+	if text, err = charset.Decode(text, vmdkEncoding); err != nil {
+		return nil, 0, refuse("the disk descriptor cannot be read: %v", err)
+	}
+	if text, _, _ = bytes.Cut(text, []byte{0}); len(text) == 0 {
+		return nil, 0, nil
+	}
+	return text, sectors, nil
 }
 
 // parsePart reads a line of "The Extent Description". A line that is skipped would shift the rest of the disk.

@@ -8,7 +8,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
 )
 
 func split(t *testing.T, text string) ([]Part, error) {
@@ -18,6 +20,18 @@ func split(t *testing.T, text string) ([]Part, error) {
 		return nil, err
 	}
 	return d.Parts, err
+}
+
+func TestDescriptorThatNotepadHasSaved(t *testing.T) {
+	for _, saved := range []encoding.Encoding{unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)} {
+		text, err := saved.NewEncoder().String("# Disk DescriptorFile\r\nencoding=\"windows-1251\"\r\nRW 8 FLAT \"Диск.vmdk\" 0\r\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if parts, err := split(t, text); err != nil || len(parts) != 1 || parts[0].Name != "Диск.vmdk" {
+			t.Errorf("ReadVMDK of a descriptor in %v = %+v, %v; want the part Диск.vmdk", saved, parts, err)
+		}
+	}
 }
 
 // TestSplitDiskDescriptor checks that descriptors written by ESXi and Workstation are parsed.
@@ -44,7 +58,7 @@ func TestSplitDiskDescriptor(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"parentCID=12345678": "does not name its parent", `RW 1 VMFSRDM "a"`: "raw device mapping", `RW 1 VSANSPARSE "a"`: "VSANSPARSE",
-		`RW 1 FLAT a`: "damaged", `encryption.keySafe = "x"`: "encrypted",
+		`RW 1 FLAT a`: "damaged", `encryption.keySafe = "x"`: "encrypted", `encoding="klingon"`: `"klingon" is not known`,
 	} {
 		_, err := split(t, "# Disk DescriptorFile\n"+line)
 		wantError(t, line, err, want)

@@ -13,7 +13,7 @@ import (
 const maxKeys = 8
 
 var (
-	errUnknownFormat = errors.New("the format is unknown or the file is damaged: use a PFX, PEM, DER (.cer) or PKCS #7 (.p7b) file")
+	errUnknownFormat = errors.New("the format is unknown or the file is damaged: use a PFX, PEM (in UTF-8), DER (.cer) or PKCS #7 (.p7b) file")
 	errTooManyKeys   = fmt.Errorf("there are more than %d private keys: give only the key of the certificate", maxKeys)
 	oidSignedData    = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 2}
 )
@@ -34,7 +34,10 @@ func (c *contents) addFile(file []byte) error {
 	if der, ok := wholeSequence(file); ok {
 		return c.addDER(der)
 	}
-	text := asciiText(file)
+	text, err := pemText(file)
+	if err != nil {
+		return err
+	}
 	if strings.TrimSpace(text) == "" {
 		return errors.New("the file is empty: export or download it again")
 	}

@@ -48,8 +48,6 @@ func TestReadIgnoresOrderAndEncoding(t *testing.T) {
 	sec1 := must(x509.MarshalECPrivateKey(server.key.(*ecdsa.PrivateKey)))
 	encodings := []func(string) string{
 		func(s string) string { return bom + s },
-		func(s string) string { return inUTF16(bom+s, binary.LittleEndian) },
-		func(s string) string { return inUTF16(bom+s, binary.BigEndian) },
 		func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") + "\x1a" },
 		func(s string) string { return strings.ReplaceAll(s, "\n", " ") },
 		func(s string) string { return strings.ReplaceAll(s, "\n", "\n\t") },
@@ -68,6 +66,9 @@ func TestReadIgnoresOrderAndEncoding(t *testing.T) {
 			} else {
 				files[0] = append(files[0], encoded...)
 			}
+		}
+		if order := []binary.AppendByteOrder{nil, binary.LittleEndian, binary.BigEndian}[random.IntN(3)]; order != nil {
+			files[0] = []byte(inUTF16(bom+string(files[0]), order))
 		}
 		if got, err := Read("", nil, files...); got != wantPair {
 			t.Fatalf("seed %d: wrong pair, error %v", seed, err)
@@ -104,6 +105,9 @@ func TestReadExplainsRefusals(t *testing.T) {
 	for want, file := range map[string]string{
 		"is empty":            bom,
 		"format is unknown":   string(pfx[:500]),
+		"several encodings":   server.pem() + inUTF16(root.pem(), binary.LittleEndian),
+		"mixes several":       inUTF16(bom+root.pem(), binary.LittleEndian) + server.pem(),
+		"PEM (in UTF-8)":      inUTF16(server.pem(), binary.LittleEndian),
 		"the limit is":        strings.Repeat("x", MaxFile+1),
 		"is missing":          server.pem(),
 		"does not belong":     server.pem() + root.keyPEM(),

@@ -1,11 +1,14 @@
 package webcert
 
 import (
+	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode/utf8"
+
+	"quorate/internal/input/edited"
 )
 
 // pemBoundary matches anywhere in a line, unlike encoding/pem, which silently skips a block that is indented or that follows a file
@@ -17,17 +20,13 @@ type pemBlock struct {
 	line        int
 }
 
-// asciiText keeps only the ASCII characters of a file, which are all that PEM uses (RFC 7468, 3). That removes byte-order marks and
-// decodes UTF-16, even if files with different encodings were concatenated, as >> does in Windows PowerShell.
-func asciiText(file []byte) string {
-	const endOfFile = 0x1a // appended by `copy a+b`
-	text := make([]byte, 0, len(file))
-	for _, b := range file {
-		if b != 0 && b != endOfFile && b < utf8.RuneSelf {
-			text = append(text, b)
-		}
+// pemText converts a file to UTF-8 with line feeds. It refuses a file that is partly in UTF-16, as after >> in Windows PowerShell,
+// because the blocks of one part would be ignored.
+func pemText(file []byte) (string, error) {
+	if bytes.IndexByte(file, 0) >= 0 && pemBoundary.Match(file) {
+		return "", errors.New("the file mixes several encodings: give its parts as separate files, or save them as UTF-8 before you join them")
 	}
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(edited.Text(file))), nil
 }
 
 // pemBlocks ignores the text around the blocks (RFC 7468, 2), and blocks that are commented out with #.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/internal/input/edited"
 	"quorate/protection"
 	"quorate/protection/store/qcow2"
 
@@ -49,16 +50,13 @@ func CheckRecipients(recipients []string) error {
 	return err
 }
 
-// byteOrderMark is the prefix that Windows editors add to text files.
-const byteOrderMark = "\ufeff"
-
 func newEncryption(recipients []string) (e encryption, err error) {
 	if len(recipients) == 0 {
 		return e, nil
 	}
 	var keys []string
 	for i, text := range recipients {
-		text = strings.ToLower(strings.TrimSpace(strings.TrimPrefix(text, byteOrderMark)))
+		text = strings.ToLower(strings.TrimSpace(string(edited.Text([]byte(text)))))
 		if strings.Contains(text, "age-secret-key-") {
 			return e, fmt.Errorf("key %d is a private key, which no node should have: give the public key, which `age-keygen -y FILE` prints", i+1)
 		}
@@ -86,7 +84,7 @@ func identitiesFor(p protection.Point, text string) ([]age.Identity, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, fmt.Errorf("%w: %s of %s", ErrNeedsKey, p.ID, p.Machine)
 	}
-	lines := strings.Split(strings.TrimPrefix(text, byteOrderMark), "\n")
+	lines := strings.Split(string(edited.Text([]byte(text))), "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])
 	}

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"quorate/internal/catalog"
+	"quorate/internal/input/edited"
 	"quorate/internal/message"
 )
 
@@ -21,8 +22,8 @@ var ErrBadName = catalog.MediaNameInvalid.Err()
 // NameOf derives a media file name from a Linux or Windows path. It trims spaces, line ends and byte-order
 // marks, and composes the letters that macOS stores decomposed (NFC).
 func NameOf(path string) (string, error) {
-	name := path[strings.LastIndexAny(path, `/\`)+1:]
-	name = strings.TrimFunc(name, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
+	path = string(edited.Text([]byte(path)))
+	name := strings.TrimSpace(path[strings.LastIndexAny(path, `/\`)+1:])
 	if utf8.ValidString(name) {
 		name = norm.NFC.String(name)
 	}

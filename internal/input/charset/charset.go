@@ -2,12 +2,15 @@
 package charset
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // codePage finds the number in names such as windows-949-2000, ibm-943_P15A-2003 and cp1252. VMware writes the names of ICU's converters.
@@ -19,20 +22,31 @@ var codePages = map[string]string{
 	"5346": "windows-1250", "5347": "windows-1251", "5348": "windows-1252", "866": "ibm866", "54936": "gb18030", "65001": "utf-8",
 }
 
-// Decode converts text to UTF-8. An unknown encoding is an error only if the text is not plain ASCII.
-func Decode(name string, text []byte) ([]byte, error) {
-	if !slices.ContainsFunc(text, func(b byte) bool { return b >= 0x80 }) {
-		return text, nil
-	}
-	label := strings.ToLower(strings.TrimSpace(name))
-	if page := codePage.FindStringSubmatch(label); page != nil {
-		if label = codePages[page[1]]; label == "" {
-			label = "windows-" + page[1]
+// Decode converts a file to UTF-8 from the encoding that it declares, which is the first group of the declaration's match. A
+// byte-order mark takes precedence, because an editor that converts a file leaves the declaration as it was.
+func Decode(file []byte, declaration *regexp.Regexp) ([]byte, error) {
+	from := encoding.Nop
+	if match := declaration.FindSubmatch(file); match != nil {
+		var err error
+		if from, err = byName(string(match[1])); err != nil {
+			return nil, err
 		}
 	}
-	from, err := htmlindex.Get(label)
+	text, _, err := transform.Bytes(unicode.BOMOverride(from.NewDecoder()), file)
+	return text, err
+}
+
+func byName(name string) (encoding.Encoding, error) {
+	label := strings.ToLower(strings.TrimSpace(name))
+	if strings.HasPrefix(label, "utf") { // a declaration of UTF-16 that could be read as ASCII is in a file that was saved as UTF-8
+		return encoding.Nop, nil
+	}
+	if page := codePage.FindStringSubmatch(label); page != nil {
+		label = cmp.Or(codePages[page[1]], "windows-"+page[1])
+	}
+	found, err := htmlindex.Get(label)
 	if err != nil {
 		return nil, fmt.Errorf("the encoding %.40q is not known: convert the file to UTF-8, and name that encoding in it", name)
 	}
-	return from.NewDecoder().Bytes(text)
+	return found, nil
 }

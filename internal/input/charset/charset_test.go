@@ -1,6 +1,12 @@
 package charset
 
-import "testing"
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var declaration = regexp.MustCompile(`<(.*)>`)
 
 func TestDecode(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
@@ -10,11 +16,19 @@ func TestDecode(t *testing.T) {
 		{"Shift_JIS", "\x83\x7c", "ポ"},
 		{"CP1251", "\xc6", "Ж"},
 		{"UTF-8", "Ж", "Ж"},
-		{"klingon", "plain", "plain"},
+		{"UTF-16", "Ж", "Ж"},
+		{"klingon", "plain", ""},
 		{"klingon", "\xc6", ""},
 	} {
-		if got, err := Decode(c.name, []byte(c.text)); string(got) != c.want || (err != nil) != (c.want == "") {
-			t.Errorf("Decode(%q, %q) = %q, %v; want %q", c.name, c.text, got, err, c.want)
+		got, err := Decode([]byte("<"+c.name+">"+c.text), declaration)
+		if text := strings.TrimPrefix(string(got), "<"+c.name+">"); text != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("Decode of %q in %s = %q, %v; want %q", c.text, c.name, got, err, c.want)
 		}
+	}
+}
+
+func TestByteOrderMarkOverridesTheDeclaration(t *testing.T) {
+	if got, err := Decode([]byte("\ufeff<cp1251>Ж"), declaration); string(got) != "<cp1251>Ж" || err != nil {
+		t.Errorf("Decode = %q, %v; want the text as UTF-8, without the mark", got, err)
 	}
 }

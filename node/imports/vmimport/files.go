@@ -16,6 +16,7 @@ import (
 	"quorate/host/image"
 	"quorate/host/image/vhd"
 	"quorate/internal/catalog"
+	"quorate/internal/input/edited"
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent"
@@ -234,7 +235,7 @@ func (g *inputFile) describe() ([]foreign.Machine, error) {
 	}
 	// A disk never starts like XML, so an unparsable XML file is a bad description, not a disk.
 	mayBeDisk := g.kind != "tar" && !isSurelyDescription[extensionOf(g.name)] &&
-		!bytes.HasPrefix(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))), []byte("<"))
+		!bytes.HasPrefix(bytes.TrimSpace(edited.Text(text)), []byte("<"))
 	if mayBeDisk && size > foreign.MaxText {
 		return nil, nil
 	}

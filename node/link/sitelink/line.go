@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"quorate/internal/input/edited"
 )
 
 // linePrefix tells the enrolment line of a cluster from that of a node, and has its version.
@@ -38,7 +40,7 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9.]
 
 // ParseLine reads a line, also if mail or a terminal has broken it into several.
 func ParseLine(text string) (Line, error) {
-	parts := strings.Split(strings.Trim(strings.Join(strings.Fields(text), ""), "\ufeff\"'"), ",")
+	parts := strings.Split(strings.Trim(strings.Join(strings.Fields(string(edited.Text([]byte(text)))), ""), "\"'"), ",")
 	if len(parts) < 5 || parts[0] != linePrefix {
 		return Line{}, fmt.Errorf("%.20q… is not the enrolment line of a cluster: copy the whole line that `clusterctl replica peer enroll` "+
 			"printed on the other cluster", text)

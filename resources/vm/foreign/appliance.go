@@ -14,6 +14,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"quorate/internal/input/edited"
 )
 
 // MaxText is the largest description that is read, in bytes. Those of VirtualBox contain its
@@ -32,6 +34,8 @@ const (
 
 // ErrUnknown means that a text is not a VM description in a supported format.
 var ErrUnknown = errors.New("it is not an OVF, VMX, Hyper-V, Proxmox VE or libvirt description of a virtual machine")
+
+var errNotText = errors.New("it is not saved as UTF-8")
 
 // The values of Machine.Source for the programs that have their own layout of files.
 const (
@@ -164,15 +168,17 @@ func ParseAll(text []byte) (out []Machine, err error) {
 // parseAny recognises the format of a description, and parses it.
 func parseAny(data []byte) (_ []draft, err error) {
 	var m draft
-	switch text, isUnicode := decode(data); {
+	switch text := bytes.TrimRight(edited.Text(data), "\x00"); {
 	case isHVS(data):
 		m, err = parseVMCX(data)
 	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")):
-		return parseXML(text, isUnicode)
+		return parseXML(data)
 	case isVMX(text):
-		m, err = parseVMX(text, isUnicode)
+		m, err = parseVMX(data)
 	case isProxmox(text):
 		m, err = parseProxmox(text)
+	case bytes.IndexByte(text, 0) >= 0:
+		err = fmt.Errorf("%w, or %w", ErrUnknown, errNotText)
 	default:
 		err = ErrUnknown
 	}

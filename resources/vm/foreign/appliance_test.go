@@ -229,6 +229,8 @@ func TestInvalidDescriptionsAreRefused(t *testing.T) {
 	for text, part := range map[string]string{
 		"":                         "it is not an OVF",
 		"memory: 2GiB":             "it is not an OVF",
+		"<\x00a\x00/\x00>\x00":     "not saved as UTF-8",
+		"a\x00=\x001\x00":          "not saved as UTF-8",
 		"<html></html>":            "it is not an OVF",
 		"<VirtualBox/>":            "export the VM as an appliance",
 		"<Envelope/>":              "has no VM",

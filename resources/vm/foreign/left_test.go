@@ -63,7 +63,7 @@ func addUnknown(t *testing.T, r *rand.Rand, text string, names []string) string 
 		}
 		return text
 	}
-	root, err := readXML([]byte(text), false)
+	root, err := readXML([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +132,7 @@ var withoutEffect = regexp.MustCompile(strings.Join([]string{
 // reported.
 func TestEveryValueHasAnEffect(t *testing.T) {
 	for _, text := range []string{vmwareOVF, virtualBoxOVF, oVirtOVF, oldOVF, domainXML} {
-		root, err := readXML([]byte(text), false)
+		root, err := readXML([]byte(text))
 		if err != nil {
 			t.Fatal(err)
 		}

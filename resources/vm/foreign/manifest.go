@@ -1,10 +1,13 @@
 package foreign
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"regexp"
 	"strings"
+
+	"quorate/internal/input/edited"
 )
 
 // A manifest has lines such as "SHA256(disk.vmdk)= 0a1b" (mkova.sh of open-vmdk). Those that people make with OpenSSL 3 have SHA2-256,
@@ -16,9 +19,8 @@ var (
 
 // ParseManifest returns the digests in the manifest of an appliance, by file name. The length of a digest tells its algorithm.
 func ParseManifest(text []byte) (map[string][]byte, error) {
-	text, _ = decode(text)
 	digests, n := map[string][]byte{}, 0
-	for line := range linesOf(text) {
+	for line := range linesOf(bytes.TrimRight(edited.Text(text), "\x00")) {
 		n++
 		var name, digits string
 		if line = strings.TrimSpace(line); line == "" {

@@ -1,25 +1,12 @@
 package foreign
 
 import (
-	"bytes"
 	"fmt"
 	"iter"
 	"slices"
 	"strconv"
 	"strings"
-
-	"quorate/internal/input/edited"
 )
-
-// decode converts a text to UTF-8 according to its byte-order mark. isUnicode is set if it had one: an editor has then saved the file,
-// and the encoding that the text itself names is outdated.
-func decode(text []byte) (_ []byte, isUnicode bool) {
-	if len(text) >= 4 && text[0] != 0 && text[1] == 0 && text[2] != 0 && text[3] == 0 { // UTF-16 without a mark
-		text = slices.Concat([]byte("\xff\xfe"), text)
-	}
-	plain := edited.Text(text)
-	return bytes.TrimRight(plain, "\x00"), !bytes.Equal(plain, text)
-}
 
 // linesOf splits a text at the line endings of any system.
 func linesOf(text []byte) iter.Seq[string] {

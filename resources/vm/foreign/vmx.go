@@ -34,14 +34,13 @@ var busOrder = []string{"ide", "scsi", "sata", "nvme"}
 // isVMX recognises a VMX file by its keys. A small disk may contain one, but has zero bytes too.
 func isVMX(text []byte) bool { return bytes.IndexByte(text, 0) < 0 && vmxMark.Match(text) }
 
-func readVMX(m *draft, text []byte, isUnicode bool) (_ keyValues, err error) {
-	if name := vmxEncoding.FindSubmatch(text); name != nil && !isUnicode {
-		if text, err = charset.Decode(string(name[1]), text); err != nil {
-			return nil, err
-		}
+func readVMX(m *draft, file []byte) (keyValues, error) {
+	text, err := charset.Decode(file, vmxEncoding)
+	if err != nil {
+		return nil, err
 	}
 	v, n := keyValues{}, 0
-	for line := range linesOf(text) {
+	for line := range linesOf(bytes.TrimRight(text, "\x00")) {
 		if n++; n > maxElements {
 			return nil, fmt.Errorf("the VMX file has more than %d lines", maxElements)
 		}
@@ -65,9 +64,9 @@ func unescape(text string) string {
 }
 
 // parseVMX parses the settings of a VMware VM.
-func parseVMX(text []byte, isUnicode bool) (draft, error) {
+func parseVMX(file []byte) (draft, error) {
 	m := draft{Machine: Machine{Source: "VMware"}}
-	v, err := readVMX(&m, text, isUnicode)
+	v, err := readVMX(&m, file)
 	if err != nil {
 		return m, err
 	}

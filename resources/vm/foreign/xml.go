@@ -36,8 +36,8 @@ type attribute struct {
 }
 
 // parseXML parses the XML description formats, which it distinguishes by their first element.
-func parseXML(text []byte, isUnicode bool) ([]draft, error) {
-	root, err := readXML(text, isUnicode)
+func parseXML(file []byte) ([]draft, error) {
+	root, err := readXML(file)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +62,13 @@ func parseXML(text []byte, isUnicode bool) ([]draft, error) {
 var declaredEncoding = regexp.MustCompile(`^\s*<\?xml[^>]*\sencoding\s*=\s*["']([^"']+)["']`)
 
 // readXML reads a document in any encoding that it declares.
-func readXML(text []byte, isUnicode bool) (root *element, err error) {
-	if name := declaredEncoding.FindSubmatch(text); name != nil && !isUnicode && !bytes.HasPrefix(bytes.ToLower(name[1]), []byte("utf")) {
-		if text, err = charset.Decode(string(name[1]), text); err != nil {
-			return nil, err
-		}
+func readXML(file []byte) (*element, error) {
+	text, err := charset.Decode(file, declaredEncoding)
+	if err != nil {
+		return nil, err
+	}
+	if text = bytes.TrimRight(text, "\x00"); bytes.IndexByte(text, 0) >= 0 {
+		return nil, fmt.Errorf("the description is damaged, or %w", errNotText)
 	}
 	d := xml.NewDecoder(bytes.NewReader(text))
 	d.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil }

@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 
+	"quorate/internal/input/edited"
+
 	"golang.org/x/term"
 )
 
@@ -47,7 +49,7 @@ func (a *App) PromptLine(ctx context.Context, question string, hidden bool) (str
 			return "", UsageError("nothing was typed, so nothing was done: --help shows the flags for scripts")
 		}
 		// Windows PowerShell can begin piped text with a byte order mark.
-		return strings.TrimPrefix(strings.TrimSuffix(string(line), "\r"), "\ufeff"), err
+		return strings.TrimSuffix(string(edited.Text(line)), "\r"), err
 	}
 }
 
