@@ -27,11 +27,7 @@ func main() {
 func run(task string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	arguments, err := os.ReadFile("/proc/cmdline")
-	if err != nil {
-		return err
-	}
-	onMedium := slices.Contains(strings.Fields(string(arguments)), "quorate.install")
+	onMedium := slices.Contains(boot.System{}.KernelArguments(), "quorate.install")
 	installed := boot.System{}.IsAppliance()
 	switch {
 	case task == "terminal" && onMedium:

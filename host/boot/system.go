@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"quorate/host/boot/osimage"
@@ -54,9 +55,19 @@ func (s System) readText(path string) string {
 	return strings.TrimSpace(string(text))
 }
 
+// KernelArguments returns the words of the kernel's command line, or nil if it cannot be read.
+func (s System) KernelArguments() []string {
+	proc, err := procfs.NewFS(s.Root + "/proc")
+	if err != nil {
+		return nil
+	}
+	words, _ := proc.CmdLine()
+	return words
+}
+
 // argument returns the value of quorate.NAME on the kernel's command line.
 func (s System) argument(name string) string {
-	for word := range strings.FieldsSeq(s.readText("/proc/cmdline")) {
+	for _, word := range s.KernelArguments() {
 		if value, found := strings.CutPrefix(word, "quorate."+name+"="); found {
 			return value
 		}

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// The format of /proc/mdstat is that of md_seq_show in Linux's drivers/md/md.c.
+// The format of /proc/mdstat is that of md_seq_show in Linux's drivers/md/md.c. The parser of prometheus/procfs omits the map
+// of the slots, and fails the whole file for one array that it cannot read.
 var (
 	// arrayEntry matches the name, the state, the members and the next line of a running array. Inactive arrays are ignored,
 	// because the containers of firmware RAID are always inactive.

@@ -5,15 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"time"
 
 	"quorate/migration"
 	"quorate/migration/migrationpb"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -170,9 +168,6 @@ func (s *Server) receiveProbe(conn net.Conn, n uint32) error {
 	return writeFrame(conn, &migrationpb.ToSource{Body: &migrationpb.ToSource_Probed{Probed: &migrationpb.Probed{Idle: idle}}})
 }
 
-// statFile has the CPU times, in hundredths of a second (proc_stat(5)).
-const statFile = "/proc/stat"
-
 // IdleProcessors briefly measures how many of this host's CPUs are idle.
 func IdleProcessors(ctx context.Context) (float64, error) {
 	idle, all, err := processorTime()
@@ -188,28 +183,17 @@ func IdleProcessors(ctx context.Context) (float64, error) {
 	if err != nil || all2 <= all {
 		return 0, err
 	}
-	return float64(idle2-idle) / float64(all2-all) * float64(runtime.NumCPU()), nil
+	return (idle2 - idle) / (all2 - all) * float64(runtime.NumCPU()), nil
 }
 
-func processorTime() (idle, all int64, err error) {
-	b, err := os.ReadFile(statFile)
+// processorTime returns the idle and the total seconds of all CPUs since boot.
+func processorTime() (idle, all float64, err error) {
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return 0, 0, err
 	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	f := strings.Fields(line)
-	if len(f) < 9 || f[0] != "cpu" {
-		return 0, 0, fmt.Errorf("%s begins with %q, which is unknown", statFile, line)
-	}
-	for i, w := range f[1:9] { // time of guests is already included in user
-		n, err := strconv.ParseInt(w, 10, 64)
-		if err != nil {
-			return 0, 0, fmt.Errorf("%s: %w", statFile, err)
-		}
-		all += n
-		if i == 3 || i == 4 { // idle, iowait
-			idle += n
-		}
-	}
-	return idle, all, nil
+	stat, err := proc.Stat()
+	t := stat.CPUTotal // the time of guests is part of User and Nice (proc_stat(5))
+	idle = t.Idle + t.Iowait
+	return idle, idle + t.User + t.Nice + t.System + t.IRQ + t.SoftIRQ + t.Steal, err
 }

@@ -2,25 +2,19 @@ package agent
 
 import (
 	"fmt"
-	"path/filepath"
 
-	"quorate/host/system/procfs"
+	"github.com/prometheus/procfs"
 )
 
 // Resident returns the resident memory of a process in bytes (proc_pid_status(5), VmRSS).
-func Resident(pid int) (n int64, err error) {
-	var text string
-	err = procfs.Fields(filepath.Join("/proc", fmt.Sprint(pid), "status"), ":", func(key, value string) bool {
-		if key == "VmRSS" {
-			text = value
-		}
-		return key != "VmRSS"
-	})
+func Resident(pid int) (int64, error) {
+	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, err
 	}
-	if _, err := fmt.Sscanf(text, "%d kB", &n); err != nil {
-		return 0, fmt.Errorf("cannot read the memory of process %d from %q", pid, text)
+	status, err := process.NewStatus()
+	if err == nil && status.VmSize == 0 {
+		err = fmt.Errorf("process %d is exiting, and has no memory", pid)
 	}
-	return n << 10, nil
+	return int64(status.VmRSS), err
 }

@@ -1,13 +1,14 @@
 package noded
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"quorate/resources/vm"
 	"quorate/resources/vm/process"
@@ -45,13 +46,13 @@ func unfrozenMachines(runDir string) int {
 func eachMachine(runDir string, do func(pid int) bool) (names []string) {
 	machines := filepath.Join(runDir, "machines")
 	owner := vm.Owner(machines)
-	entries, err := os.ReadDir("/proc")
+	all, err := procfs.AllProcs() // reads no file of a process
 	if err != nil {
 		return nil
 	}
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil || pid == os.Getpid() {
+	for _, p := range all {
+		pid := p.PID
+		if pid == os.Getpid() {
 			continue
 		}
 		if name := owner(pid); name != "" && do(pid) {
@@ -87,6 +88,6 @@ func eachMachine(runDir string, do func(pid int) bool) (names []string) {
 
 // namesFileIn reports whether the command line of a process names a file in folder.
 func namesFileIn(pid int, folder string) bool {
-	line, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
-	return err == nil && bytes.Contains(line, []byte(folder+"/"))
+	arguments, _ := process.CommandLine(pid) // the process may have exited
+	return slices.ContainsFunc(arguments, func(argument string) bool { return strings.Contains(argument, folder+"/") })
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"quorate/host/mounts/mounttable"
@@ -255,8 +256,11 @@ func names(pids []int) string {
 			out = append(out, "…")
 			break
 		}
-		comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		out = append(out, fmt.Sprintf("%s (%d)", strings.TrimSpace(string(comm)), pid))
+		var name string
+		if p, err := procfs.NewProc(pid); err == nil {
+			name, _ = p.Comm() // the process may have exited
+		}
+		out = append(out, fmt.Sprintf("%s (%d)", name, pid))
 	}
 	return strings.Join(out, ", ")
 }

@@ -1,7 +1,6 @@
 package vm
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"quorate/resources/vm/account"
 	"quorate/resources/vm/process"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -82,29 +82,26 @@ func belongs(p *process.Process, machine paths, user uint32) (bool, error) {
 		}
 		return s.User == user && s.Memory, nil
 	}
-	line, err := p.CommandLine()
+	line, err := process.CommandLine(p.PID)
 	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) {
 		return false, err
 	}
 	if len(line) == 0 && p.Ends() {
 		return false, errEnding
 	}
-	return bytes.Contains(line, []byte("\x00-pidfile\x00"+machine.pidFile()+"\x00")), nil
+	at := slices.Index(line, machine.pidFile())
+	return at > 0 && line[at-1] == "-pidfile", nil
 }
 
 // uses reports whether a process has the disks of the VM in folder open. For a VM without disks, it returns
 // true.
 func uses(p *process.Process, s Settings, folder string) bool {
-	dir := filepath.Join("/proc", strconv.Itoa(p.PID), "fd")
-	entries, err := os.ReadDir(dir)
+	proc, err := procfs.NewProc(p.PID)
 	if err != nil || len(s.Disks) == 0 {
 		return true // the process has exited in the meantime, or cannot be identified
 	}
-	// The link is read but not followed, so that a disk that hangs does not block this.
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		target, err := os.Readlink(filepath.Join(dir, e.Name()))
-		return err == nil && target == resolve(folder, s.Disks[0].Path)
-	})
+	targets, err := proc.FileDescriptorTargets() // does not follow the links, so a disk that hangs does not block it
+	return err != nil || slices.Contains(targets, resolve(folder, s.Disks[0].Path))
 }
 
 // KillAll sends SIGKILL to all VMs in a run directory, waits until they are gone, and returns their names. It

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
+
 	"quorate/host/disk/scsi"
 	"quorate/host/mounts/mounttable"
 )
@@ -125,8 +127,15 @@ func (d device) isUsed(used []string) bool {
 }
 
 func (s Server) usedDevices() ([]string, error) {
-	swaps, _ := os.ReadFile(s.Root + "/proc/swaps") // absent in a kernel without swap
-	used := strings.Fields(string(swaps))
+	proc, err := procfs.NewFS(s.Root + "/proc")
+	if err != nil {
+		return nil, err
+	}
+	var used []string
+	swaps, _ := proc.Swaps() // absent in a kernel without swap
+	for _, swap := range swaps {
+		used = append(used, swap.Filename)
+	}
 	mounts, err := mounttable.ReadAt(s.Root + "/proc")
 	for _, m := range mounts {
 		used = append(used, m.Device)

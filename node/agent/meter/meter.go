@@ -3,24 +3,17 @@
 package meter
 
 import (
-	"bufio"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"math"
 	"sync"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
-	"quorate/host/system/procfs"
 	"quorate/resources"
 )
-
-// ticksPerSecond is the unit in which the kernel reports CPU time (proc(5)).
-const ticksPerSecond = 100
 
 // Meter measures and averages the resource usage of a node and its VMs. It uses the kernel's numbers; in a
 // container it sees the values that lxcfs presents.
@@ -29,19 +22,19 @@ type Meter struct {
 
 	mu       sync.Mutex
 	at       time.Time
-	busy     cpuTicks
+	busy     cpuTimes
 	used     usage
 	machines map[string]usage
 	stalled  [3]int64 // CPU, memory and I/O pressure, in thousandths of the time
 }
 
-// cpuTicks holds the total and the busy ticks of all CPUs since boot, and the number of CPUs.
-type cpuTicks struct{ all, busy, cpus float64 }
+// cpuTimes holds the total and the busy seconds of all CPUs since boot, and the number of CPUs.
+type cpuTimes struct{ all, busy, cpus float64 }
 
 // usage is a moving average, with the last sample needed to update it.
 type usage struct {
 	cpu, memory float64 // thousandths of a CPU, MiB
-	ticks       float64 // CPU time of a process since its start
+	seconds     float64 // CPU time of a process since its start
 	pid         int
 	known       bool
 }
@@ -51,8 +44,12 @@ func New(proc string) *Meter { return &Meter{proc: proc, machines: map[string]us
 
 // Measure takes a sample. pids holds the process of each VM.
 func (t *Meter) Measure(now time.Time, pids map[string]int) error {
-	ticks, err := t.readCPUTicks()
-	memory, err2 := t.usedMemory()
+	proc, err := procfs.NewFS(t.proc)
+	if err != nil {
+		return err
+	}
+	times, err := readCPUTimes(proc)
+	memory, err2 := usedMemory(proc)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	passed := now.Sub(t.at)
@@ -60,27 +57,27 @@ func (t *Meter) Measure(now time.Time, pids map[string]int) error {
 	if err := errors.Join(err, err2); err != nil {
 		return err
 	}
-	if all := ticks.all - t.busy.all; !first && all > 0 {
-		t.used = t.used.average(max(ticks.busy-t.busy.busy, 0)/all*ticks.cpus*1000, memory, passed)
+	if all := times.all - t.busy.all; !first && all > 0 {
+		t.used = t.used.average(max(times.busy-t.busy.busy, 0)/all*times.cpus*1000, memory, passed)
 	}
-	t.at, t.busy = now, ticks
+	t.at, t.busy = now, times
 	seen := map[string]usage{}
 	for name, pid := range pids {
 		was := t.machines[name]
-		is, rss, err := t.processUsage(pid)
+		is, rss, err := processUsage(proc, pid)
 		if err != nil {
 			continue // the process has exited
 		}
 		next := usage{}
 		if was.pid == pid {
-			next = was.average((is-was.ticks)/ticksPerSecond*1000/passed.Seconds(), rss, passed)
+			next = was.average((is-was.seconds)*1000/passed.Seconds(), rss, passed)
 		}
-		next.ticks, next.pid = is, pid
+		next.seconds, next.pid = is, pid
 		seen[name] = next
 	}
 	t.machines = seen
 	for i, what := range []string{"cpu", "memory", "io"} {
-		t.stalled[i] = t.pressure(what)
+		t.stalled[i] = pressure(proc, what)
 	}
 	return nil
 }
@@ -96,7 +93,7 @@ func (u usage) average(cpu, memory float64, passed time.Duration) usage {
 }
 
 func (u usage) load() resources.Load {
-	return resources.Load{CPUMilli: int64(u.cpu), MemoryMiB: int64(u.memory)}
+	return resources.Load{CPUMilli: int64(math.Round(u.cpu)), MemoryMiB: int64(u.memory)}
 }
 
 // Load returns the measured load. It returns false until there are enough samples.
@@ -115,118 +112,57 @@ func (t *Meter) Load() (cluster.NodeLoad, bool) {
 	return out, t.used.known
 }
 
-// readCPUTicks reads the CPU lines of /proc/stat: the total, and one line per CPU.
-func (t *Meter) readCPUTicks() (out cpuTicks, err error) {
-	err = procfs.Fields(filepath.Join(t.proc, "stat"), " ", func(key, value string) bool {
-		if !strings.HasPrefix(key, "cpu") {
-			return false
-		}
-		if key != "cpu" {
-			out.cpus++
-			return true
-		}
-		for i, f := range strings.Fields(value)[:8] { // the later fields are included in these
-			n, _ := strconv.ParseFloat(f, 64)
-			out.all += n
-			if i != 3 && i != 4 { // idle and iowait
-				out.busy += n
-			}
-		}
-		return true
-	})
-	if err == nil && out.cpus == 0 {
-		err = fmt.Errorf("%s/stat lists no CPU", t.proc)
-	}
-	return out, err
+func readCPUTimes(proc procfs.FS) (cpuTimes, error) {
+	stat, err := proc.Stat()
+	t := stat.CPUTotal // the time of guests is part of User and Nice (proc_stat(5))
+	busy := t.User + t.Nice + t.System + t.IRQ + t.SoftIRQ + t.Steal
+	return cpuTimes{all: busy + t.Idle + t.Iowait, busy: busy, cpus: float64(len(stat.CPU))}, err
 }
 
 // usedMemory returns the memory that is not available without swapping, in MiB.
-func (t *Meter) usedMemory() (float64, error) {
-	var total, available float64
-	err := procfs.Fields(filepath.Join(t.proc, "meminfo"), ":", func(key, value string) bool {
-		kib, _ := strconv.ParseFloat(strings.TrimSuffix(value, " kB"), 64)
-		switch key {
-		case "MemTotal":
-			total = kib / 1024
-		case "MemAvailable":
-			available = kib / 1024
-		}
-		return available == 0
-	})
-	return total - available, err
+func usedMemory(proc procfs.FS) (float64, error) {
+	info, err := proc.Meminfo()
+	if err != nil {
+		return 0, err
+	}
+	if info.MemTotalBytes == nil || info.MemAvailableBytes == nil {
+		return 0, errors.New("/proc/meminfo lacks MemTotal or MemAvailable")
+	}
+	return (float64(*info.MemTotalBytes) - float64(*info.MemAvailableBytes)) / (1 << 20), nil
 }
 
-// processUsage returns a process's CPU time in ticks and its resident memory in MiB.
-func (t *Meter) processUsage(pid int) (ticks, memory float64, err error) {
-	text, err := os.ReadFile(filepath.Join(t.proc, strconv.Itoa(pid), "stat"))
+// processUsage returns a process's CPU time in seconds and its resident memory in MiB.
+func processUsage(proc procfs.FS, pid int) (seconds, memory float64, err error) {
+	process, err := proc.Proc(pid)
 	if err != nil {
 		return 0, 0, err
 	}
-	// The process name comes first, in parentheses, and may contain any character.
-	f := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-	if len(f) < 22 {
-		return 0, 0, fmt.Errorf("/proc has too few fields for process %d", pid)
-	}
-	user, _ := strconv.ParseFloat(f[11], 64)
-	system, _ := strconv.ParseFloat(f[12], 64)
-	pages, _ := strconv.ParseFloat(f[21], 64)
-	return user + system, pages * float64(os.Getpagesize()) / (1 << 20), nil
+	stat, err := process.Stat()
+	return stat.CPUTime(), float64(stat.ResidentMemory()) / (1 << 20), err
 }
 
 // pressure returns the share of the last minute in which some task was stalled, in thousandths (PSI). It
 // returns 0 on a kernel without PSI.
-func (t *Meter) pressure(what string) (out int64) {
-	_ = procfs.Fields(filepath.Join(t.proc, "pressure", what), " ", func(key, value string) bool {
-		for _, f := range strings.Fields(value) {
-			if avg, is := strings.CutPrefix(f, "avg60="); is && key == "some" {
-				percent, _ := strconv.ParseFloat(avg, 64)
-				out = int64(percent * 10)
-			}
-		}
-		return key != "some"
-	})
-	return out
+func pressure(proc procfs.FS, resource string) int64 {
+	stats, err := proc.PSIStatsForResource(resource)
+	if err != nil || stats.Some == nil {
+		return 0
+	}
+	return int64(stats.Some.Avg60 * 10)
 }
 
 // Capacity fills in the CPUs and the memory of this server.
 func Capacity(f *pb.NodeFacts) {
-	cpuFacts(f)
-	f.MemoryMib = memoryMiB()
-}
-
-func cpuFacts(f *pb.NodeFacts) {
-	file, err := os.Open("/proc/cpuinfo")
+	proc, err := procfs.NewDefaultFS()
 	if err != nil {
 		return
 	}
-	defer file.Close()
-	for sc := bufio.NewScanner(file); sc.Scan(); {
-		key, value, _ := strings.Cut(sc.Text(), ":")
-		value = strings.TrimSpace(value)
-		switch strings.TrimSpace(key) {
-		case "processor":
-			f.Cpus++
-		case "vendor_id":
-			f.CpuVendor = value
-		case "cpu family":
-			f.CpuFamily = value
-		case "model name":
-			f.CpuModel = value
-		}
+	cpus, _ := proc.CPUInfo() // the facts stay unknown
+	for _, cpu := range cpus {
+		f.Cpus++
+		f.CpuVendor, f.CpuFamily, f.CpuModel = cpu.VendorID, cpu.CPUFamily, cpu.ModelName
 	}
-}
-
-func memoryMiB() uint64 {
-	file, err := os.Open("/proc/meminfo")
-	if err != nil {
-		return 0
+	if info, err := proc.Meminfo(); err == nil && info.MemTotalBytes != nil {
+		f.MemoryMib = *info.MemTotalBytes >> 20
 	}
-	defer file.Close()
-	for sc := bufio.NewScanner(file); sc.Scan(); {
-		if f := strings.Fields(sc.Text()); len(f) >= 2 && f[0] == "MemTotal:" {
-			kib, _ := strconv.ParseUint(f[1], 10, 64)
-			return kib / 1024
-		}
-	}
-	return 0
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,8 +21,8 @@ func writeProc(t *testing.T, dir string, busy, idle, machine int) {
 		"meminfo":         "MemTotal:        4194304 kB\nMemFree:          100000 kB\nMemAvailable:    3145728 kB\n",
 		"pressure/cpu":    "some avg10=50.00 avg60=12.50 avg300=0.00 total=5\nfull avg10=0.00 avg60=99.00 avg300=0.00 total=0\n",
 		"pressure/memory": "some avg10=0.00 avg60=0.30 avg300=0.00 total=5\n",
-		"17/stat": fmt.Sprintf("17 (qemu (a) b) S 1 17 17 0 -1 4194560 1 0 0 0 %d %d 0 0 20 0 3 0 5 1000000 %d 18446744073709551615\n",
-			machine, machine/3, 512<<20/os.Getpagesize()),
+		"17/stat": fmt.Sprintf("17 (qemu (a) b) S 1 17 17 0 -1 4194560 1 0 0 0 %d %d 0 0 20 0 3 0 5 1000000 %d 18446744073709551615%s\n",
+			machine, machine/3, 512<<20/os.Getpagesize(), strings.Repeat(" 0", 27)),
 	} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

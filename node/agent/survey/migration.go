@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"quorate/cluster/api/apipb"
 	"quorate/host/qemu/qemucaps"
-	"quorate/host/system/procfs"
 )
 
 // MigrationFacts fills in this server's CPU and free memory, and whether its QEMU program can compress.
@@ -16,32 +16,19 @@ func MigrationFacts(ctx context.Context, qemu string, f *apipb.MigrationFactsRes
 	if build, err := qemucaps.Of(ctx, qemu); err == nil {
 		f.NoZstd = !build.Zstd
 	}
-	return errors.Join(cpuOf(f), freeMemory(f))
-}
-
-// cpuOf reads the CPU model from /proc/cpuinfo (proc_cpuinfo(5)).
-func cpuOf(f *apipb.MigrationFactsResponse) error {
-	return procfs.Fields("/proc/cpuinfo", ":", func(key, value string) bool {
-		n, _ := strconv.Atoi(value)
-		switch key {
-		case "vendor_id":
-			f.CpuVendor = value
-		case "cpu family":
-			f.CpuFamily = int32(n)
-		case "model":
-			f.CpuModelNumber = int32(n)
-		}
-		return key != "" // the first processor is enough
-	})
-}
-
-// freeMemory reads the available memory from /proc/meminfo.
-func freeMemory(f *apipb.MigrationFactsResponse) error {
-	return procfs.Fields("/proc/meminfo", ":", func(key, value string) bool {
-		if key == "MemAvailable" {
-			kib, _ := strconv.ParseInt(strings.TrimSuffix(value, " kB"), 10, 64)
-			f.FreeMemoryMib = kib >> 10
-		}
-		return key != "MemAvailable"
-	})
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return err
+	}
+	cpus, cpuErr := proc.CPUInfo()
+	if len(cpus) > 0 {
+		family, _ := strconv.Atoi(cpus[0].CPUFamily) // 0 if it is unknown
+		model, _ := strconv.Atoi(cpus[0].Model)
+		f.CpuVendor, f.CpuFamily, f.CpuModelNumber = cpus[0].VendorID, int32(family), int32(model)
+	}
+	memory, memoryErr := proc.Meminfo()
+	if memory.MemAvailableBytes != nil {
+		f.FreeMemoryMib = int64(*memory.MemAvailableBytes >> 20)
+	}
+	return errors.Join(cpuErr, memoryErr)
 }

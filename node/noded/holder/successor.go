@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Outdated reports whether the holder runs another program file than this process, or code from a file that was
@@ -19,13 +22,12 @@ func (c *Client) Outdated() bool {
 	if err == nil && ownErr == nil && !os.SameFile(its, own) {
 		return true
 	}
-	maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", c.holder.Pid))
-	for line := range strings.Lines(string(maps)) {
-		if fields := strings.Fields(line); strings.HasSuffix(line, " (deleted)\n") && strings.Contains(fields[1], "x") {
-			return true
-		}
+	holder, err := procfs.NewProc(c.holder.Pid)
+	if err != nil {
+		return false
 	}
-	return false
+	maps, _ := holder.ProcMaps() // the process may have exited
+	return slices.ContainsFunc(maps, func(m *procfs.ProcMap) bool { return m.Perms.Execute && strings.HasSuffix(m.Pathname, " (deleted)") })
 }
 
 // StartSuccessor starts a second holder by calling start, and connects to it. The current holder keeps its

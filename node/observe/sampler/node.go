@@ -1,9 +1,10 @@
 package sampler
 
 import (
-	"math"
+	"fmt"
 	"net"
-	"strconv"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -11,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/rules/series"
-	procfields "quorate/host/system/procfs"
 )
 
 // nodeCounters are the kernel's counters and gauges for the whole server. What could not be read is NaN.
@@ -56,12 +56,10 @@ func readMemory(v *series.Values, proc procfs.FS) {
 		v[series.MemorySize] = float64(*memory.MemTotalBytes)
 		v[series.Memory] = v[series.MemorySize] - float64(*memory.MemAvailableBytes)
 	}
-	_ = procfields.Fields("/proc/vmstat", " ", func(key, value string) bool {
-		if pages, err := strconv.ParseFloat(value, 64); key == "pswpin" && err == nil {
-			v[series.HostSwapIn] = pages
-		}
-		return math.IsNaN(v[series.HostSwapIn])
-	})
+	vmstat, _ := os.ReadFile("/proc/vmstat") // procfs has no parser for it
+	if _, rest, found := strings.Cut(string(vmstat), "\npswpin "); found {
+		_, _ = fmt.Sscan(rest, &v[series.HostSwapIn]) // it stays unknown after an error
+	}
 }
 
 // readLinks sums the NICs of the server, or the veth devices of a container. Bonds, bridges and VLANs would count their bytes again.

@@ -4,16 +4,13 @@
 package process
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,27 +36,25 @@ const kernelThread = 0x00200000
 // Ends reports whether a process without memory is exiting: the kernel is still waiting for threads that are
 // blocked on a disk.
 func (p *Process) Ends() bool {
-	var state string
-	var flags uint64
-	if _, err := fmt.Sscanf(stat(filepath.Join("/proc", strconv.Itoa(p.PID))), "%s %d %d %d %d %d %d",
-		&state, new(int), new(int), new(int), new(int), new(int), &flags); err != nil || flags&kernelThread != 0 {
+	proc, err := procfs.NewProc(p.PID)
+	if err != nil {
+		return false
+	}
+	if stat, err := proc.Stat(); err != nil || stat.Flags&kernelThread != 0 {
 		return false
 	}
 	gone, err := p.Gone(0)
 	return err == nil && !gone
 }
 
-// stat returns the state of a process or thread from its directory in /proc, and the fields after
-// that (proc_pid_stat(5)); nothing if it is gone. The name before the state may contain spaces.
-func stat(folder string) string {
-	text, _ := os.ReadFile(filepath.Join(folder, "stat"))
-	return strings.TrimPrefix(string(text[bytes.LastIndexByte(text, ')')+1:]), " ")
-}
-
-// CommandLine returns the command line of the process (proc_pid_cmdline(5)), which is empty once the process
-// exits.
-func (p *Process) CommandLine() ([]byte, error) {
-	return os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "cmdline"))
+// CommandLine returns the arguments of a process (proc_pid_cmdline(5)), of which there are none once it exits. It blocks while the
+// process waits for a mount that nobody serves.
+func CommandLine(pid int) ([]string, error) {
+	proc, err := procfs.NewProc(pid)
+	if err != nil {
+		return nil, err
+	}
+	return proc.CmdLine()
 }
 
 // Lives reports whether the process exists and is not exiting.

@@ -19,8 +19,8 @@ func TestProcessIsAwaited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	for line := []byte(nil); len(line) == 0; { // a process briefly has no command line during exec
-		if line, err = p.CommandLine(); err != nil {
+	for line := []string(nil); len(line) == 0; { // a process briefly has no command line during exec
+		if line, err = CommandLine(p.PID); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -28,6 +29,7 @@ func StandingOf(pid int) (Standing, bool) {
 	return parseStanding(string(text))
 }
 
+// parseStanding does not use procfs, whose ProcStatus lacks the state and the pending signals.
 func parseStanding(status string) (s Standing, ok bool) {
 	for line := range strings.Lines(status) {
 		name, value, _ := strings.Cut(line, ":")
@@ -54,16 +56,14 @@ func parseStanding(status string) (s Standing, ok bool) {
 
 // ByUser maps each user that chosen accepts and that has a process to one of its PIDs.
 func ByUser(chosen func(user uint32) bool) (map[uint32]int, error) {
-	entries, err := os.ReadDir("/proc")
+	all, err := procfs.AllProcs()
 	if err != nil {
 		return nil, err
 	}
 	out := map[uint32]int{}
-	for _, e := range entries {
-		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			if s, ok := StandingOf(pid); ok && chosen(s.User) {
-				out[s.User] = pid
-			}
+	for _, p := range all {
+		if s, ok := StandingOf(p.PID); ok && chosen(s.User) {
+			out[s.User] = p.PID
 		}
 	}
 	return out, nil

@@ -1,13 +1,14 @@
 package process
 
 import (
+	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -19,29 +20,25 @@ type Thread struct {
 
 // Threads returns the threads of the process. A thread about which the kernel reports nothing is considered
 // not blocked.
-func (p *Process) Threads() map[string]Thread {
-	tasks, _ := filepath.Glob(filepath.Join("/proc", strconv.Itoa(p.PID), "task", "*"))
-	out := map[string]Thread{}
-	for _, task := range tasks {
-		var t Thread
-		state := stat(task)
-		// A stopped thread (T) has left the system call that is reported.
-		t.InDisk = strings.HasPrefix(state, "D") || strings.HasPrefix(state, "S") && readsOrWrites(task)
-		// Time on a CPU, time in its queue, both in ns, and turns (sched-stats.rst).
-		sched, _ := os.ReadFile(filepath.Join(task, "schedstat"))
-		if f := strings.Fields(string(sched)); len(f) > 1 {
-			ns, _ := strconv.ParseInt(f[1], 10, 64)
-			t.Queued = time.Duration(ns)
+func (p *Process) Threads() map[int]Thread {
+	all, _ := procfs.AllThreads(p.PID)
+	out := map[int]Thread{}
+	for _, thread := range all {
+		stat, _ := thread.Stat()
+		sched, _ := thread.Schedstat()
+		out[thread.PID] = Thread{
+			// A stopped thread (T) has left the system call that is reported.
+			InDisk: stat.State == "D" || stat.State == "S" && readsOrWrites(p.PID, thread.PID),
+			Queued: time.Duration(sched.WaitingNanoseconds),
 		}
-		out[task] = t
 	}
 	return out
 }
 
 // readsOrWrites reports whether a thread is in a system call that reads or writes a file
 // (proc_pid_syscall(5)): with a FUSE file system, its sleep is interruptible there.
-func readsOrWrites(task string) bool {
-	text, _ := os.ReadFile(filepath.Join(task, "syscall")) // number, arguments, ...; or "running"
+func readsOrWrites(pid, thread int) bool {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/syscall", pid, thread)) // number, arguments, ...; or "running"
 	number, _, _ := strings.Cut(string(text), " ")
 	n, err := strconv.Atoi(number)
 	return err == nil && slices.Contains(diskCalls, n)

@@ -7,12 +7,13 @@ package scope
 import (
 	"context"
 	"fmt"
-	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/godbus/dbus/v5"
+	"github.com/prometheus/procfs"
 )
 
 const (
@@ -36,8 +37,12 @@ var System = Manager{Socket: "/run/systemd/private", Daemon: "/clusterd.service"
 
 // Needed reports whether a process is in the control group of clusterd.service. That is never so without systemd.
 func (m Manager) Needed(pid int) bool {
-	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	return strings.Contains(string(groups), m.Daemon+"\n")
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return false
+	}
+	groups, _ := p.Cgroups() // the process may have exited
+	return slices.ContainsFunc(groups, func(g procfs.Cgroup) bool { return strings.HasSuffix(g.Path, m.Daemon) })
 }
 
 // notInUnitName matches the characters that systemd.unit(5) does not allow in a name, under "Description".

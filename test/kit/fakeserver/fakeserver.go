@@ -25,7 +25,7 @@ type Server struct {
 func New(t testing.TB) Server {
 	s := Server{t.TempDir(), t}
 	s.Write("/proc/self/mountinfo", "")
-	s.Write("/proc/cpuinfo", "flags\t\t: fpu vmx\n")
+	s.Write("/proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu vmx\n")
 	s.Write("/etc/shadow", "root:*:20000:0:99999:7:::\ndaemon:*:20000:0:99999:7:::\n")
 	s.must(os.MkdirAll(s.Root+"/sys/class/block", 0o755))
 	return s

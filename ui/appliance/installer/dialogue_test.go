@@ -55,7 +55,7 @@ func TestTypedInstallationWithMistakes(t *testing.T) {
 func TestDialogueProtectsDataAndLUNs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.Write("/proc/cpuinfo", "flags : fpu\n")
+	r.Write("/proc/cpuinfo", "processor : 0\nflags : fpu\n")
 	r.Partition("sda", "", "VMFS")
 	r.Attribute("sda", "device/model", "[red]PERC")
 	r.Attribute("sdb", "size", "16000000")

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/host/boot"
 	"quorate/host/boot/drives"
 	"quorate/host/hardware"
 	"quorate/ui/appliance/answers"
@@ -40,8 +41,8 @@ func urlSource(address string) *source {
 }
 
 func (in *installer) sourceOfKernel() *source {
-	for argument := range strings.FieldsSeq(strings.ReplaceAll(in.Read("/proc/cmdline"), `"`, "")) {
-		if address, found := strings.CutPrefix(argument, "quorate.answers="); found {
+	for _, argument := range (boot.System{Root: in.Root}).KernelArguments() {
+		if address, found := strings.CutPrefix(strings.ReplaceAll(argument, `"`, ""), "quorate.answers="); found {
 			return urlSource(address)
 		}
 	}

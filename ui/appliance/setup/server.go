@@ -11,8 +11,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 
 	"quorate/host/files/durable"
 	"quorate/host/system/child"
@@ -78,8 +81,8 @@ func (s Server) Load(path string, value any) { _ = json.Unmarshal([]byte(s.Read(
 // VirtualizationWarning returns "" if the CPU can run VMs. Linux hides the flags vmx and svm if the firmware has disabled them
 // (init_ia32_feat_ctl and init_amd in arch/x86/kernel/cpu).
 func (s Server) VirtualizationWarning() string {
-	for flag := range strings.FieldsSeq(s.Read("/proc/cpuinfo")) {
-		if flag == "vmx" || flag == "svm" {
+	if proc, err := procfs.NewFS(s.Root + "/proc"); err == nil {
+		if cpus, _ := proc.CPUInfo(); len(cpus) > 0 && (slices.Contains(cpus[0].Flags, "vmx") || slices.Contains(cpus[0].Flags, "svm")) {
 			return ""
 		}
 	}
