@@ -10,7 +10,6 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 	"quorate/protection/schedule"
@@ -82,7 +81,7 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 				newest, latest = p.AtMs, "its latest is of "+at(p.AtMs)
 			}
 			if p.GetAtMs() >= since && !inFuture(p.AtMs, now.UnixMilli()) {
-				done.add("%s: %s in %s, %s%s", name, at(p.AtMs), target, quantity.Text(p.Stored), withReason(message.Plain(p.Note)).String())
+				done.add("%s: %s in %s, %s%s", name, at(p.AtMs), target, message.SizeText(p.Stored), withReason(message.Plain(p.Note)).String())
 			}
 			if why := g.Backups.GetFailed()[target]; why != "" {
 				failed.add("%s, to %s: %s", name, target, why)

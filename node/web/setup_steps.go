@@ -16,7 +16,7 @@ import (
 	"quorate/cluster/names"
 	"quorate/cluster/trust"
 	"quorate/internal/catalog"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/node/users/signin"
 	"quorate/ui/console/configuration"
 	"quorate/ui/console/i18n"
@@ -239,7 +239,7 @@ func clusterFields(q *setupRequest) []kit.Field {
 	for _, target := range q.view.Servers[0].Targets {
 		for _, lun := range target.Luns {
 			if !(kit.Field{Options: witnesses}).Offers(lun.Id) {
-				witnesses = append(witnesses, kit.Option{Value: lun.Id, Text: quantity.Text(lun.Size), Hint: kit.JoinNonEmpty(lun.Id, lun.Holds)})
+				witnesses = append(witnesses, kit.Option{Value: lun.Id, Text: message.SizeText(lun.Size), Hint: kit.JoinNonEmpty(lun.Id, lun.Holds)})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/host/disk/san"
+	"quorate/internal/message"
 	"quorate/quorum"
 )
 
@@ -36,14 +37,7 @@ func (l *lun) name() string {
 	if out = strings.TrimSpace(out); out == "" {
 		out = l.id
 	}
-	return fmt.Sprintf("%s, %s", out, size(l.one.Size))
-}
-
-func size(n int64) string {
-	if n >= 10<<30 {
-		return fmt.Sprintf("%d GiB", n>>30)
-	}
-	return fmt.Sprintf("%d MiB", n>>20)
+	return fmt.Sprintf("%s, %s", out, message.SizeText(l.one.Size))
 }
 
 func (r *run) storage(ctx context.Context) {
@@ -230,7 +224,7 @@ func (r *run) checkRoles(luns []*lun) {
 	c := &apipb.Check{
 		Category: Storage, Name: "Witness", Subject: r.names(),
 		Advice: fmt.Sprintf("Create an empty LUN of at least %s that every node sees: with an even number of nodes, "+
-			"the cluster needs it to survive the loss of one.", size(quorum.MinWitnessSize)),
+			"the cluster needs it to survive the loss of one.", message.SizeText(quorum.MinWitnessSize)),
 	}
 	best, err := quorum.PickWitness(len(r.nodes), candidates)
 	chosen := ""
@@ -256,7 +250,7 @@ func (r *run) checkVolume(luns []*lun, witness string) {
 	c := &apipb.Check{
 		Category: Storage, Name: "Volume", Subject: r.names(), Result: Warning,
 		Text:   "besides the witness, no LUN is suitable as a shared volume for VMs",
-		Advice: "Create an empty LUN for VMs that every node sees, of at least " + size(minVolume) + ".",
+		Advice: "Create an empty LUN for VMs that every node sees, of at least " + message.SizeText(minVolume) + ".",
 	}
 	var best *lun
 	for _, l := range luns {

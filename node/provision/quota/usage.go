@@ -15,7 +15,6 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 )
 
@@ -76,7 +75,7 @@ func usedBy(vms []machine, tag string) (used Size, count int) {
 // check refuses a reservation that takes the VMs of a tag above its quota, or further above it. before includes the earlier reservations.
 func check(quotas []*pb.Quota, before []machine, r *pb.QuotaReservation) error {
 	after := withReservations(before, []*pb.QuotaReservation{r})
-	mib := func(n int64) string { return quantity.Text(min(n, maxValue>>10) << 20) }
+	mib := func(n int64) string { return message.SizeText(min(n, maxValue>>10) << 20) }
 	count := func(n int64) string { return fmt.Sprint(n) }
 	for _, q := range quotas {
 		was, _ := usedBy(before, q.Tag)
@@ -90,7 +89,7 @@ func check(quotas []*pb.Quota, before []machine, r *pb.QuotaReservation) error {
 		if err := cmp.Or(
 			exceeded(catalog.NounMemory.With(), q.GetMemoryMib(), was.MemoryMiB, will.MemoryMiB, mib),
 			exceeded(catalog.NounVcpus.With(), q.GetCpus(), was.CPUs, will.CPUs, count),
-			exceeded(catalog.NounDiskSpace.With(), q.GetDisk(), was.Disk, will.Disk, quantity.Text),
+			exceeded(catalog.NounDiskSpace.With(), q.GetDisk(), was.Disk, will.Disk, message.SizeText),
 		); err != nil {
 			return err
 		}

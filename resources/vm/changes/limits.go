@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -38,7 +38,7 @@ func limitsText(d vm.Disk) string {
 		parts = append(parts, fmt.Sprintf("%d IOPS", d.MaxIOPS))
 	}
 	if d.MaxThroughput != 0 {
-		parts = append(parts, quantity.Text(d.MaxThroughput)+"/s")
+		parts = append(parts, message.SizeText(d.MaxThroughput)+"/s")
 	}
 	return strings.Join(parts, ", ")
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/resources/vm/vmsetting"
 )
 
@@ -103,7 +103,7 @@ func valuesText(s vmsetting.Setting) string {
 	case s.Kind == vmsetting.Count:
 		return fmt.Sprintf("%d to %d", s.Min, s.Max)
 	case s.Kind == vmsetting.Memory:
-		return quantity.Text(s.Min<<20) + " to " + quantity.Text(s.Max<<20)
+		return message.SizeText(s.Min<<20) + " to " + message.SizeText(s.Max<<20)
 	case s.Kind == vmsetting.Duration:
 		short := strings.NewReplacer("h0m0s", "h", "m0s", "m")
 		return short.Replace(fmt.Sprintf("%v to %v", time.Duration(s.Min), time.Duration(s.Max)))

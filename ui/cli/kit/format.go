@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 )
 
 // CommaList joins names with commas.
@@ -29,7 +29,7 @@ func FormatCount(n int32, what string) string {
 }
 
 // FormatSize formats bytes in binary units.
-func FormatSize(n int64) string { return quantity.Text(n) }
+func FormatSize(n int64) string { return message.SizeText(n) }
 
 // FormatMiB formats MiB; 0 is unknown and stays empty.
 func FormatMiB(mib uint64) string {

@@ -142,12 +142,12 @@ func (c *cmdQuotaList) Command() *cobra.Command {
 }
 
 func printQuotas(a *kit.App, all ...*apipb.QuotaInfo) {
-	mib := func(n int64) string { return quantity.Text(n << 20) }
+	mib := func(n int64) string { return kit.FormatSize(n << 20) }
 	count := func(n int64) string { return strconv.FormatInt(n, 10) }
 	g := kit.Grid{Head: table.Row{"Tag", "VMs", "Memory", "vCPUs", "Disk space", "Highest priority"}}
 	for _, q := range all {
 		g.Rows = append(g.Rows, kit.Row(q.Tag, q.Vms, usedOf(q.UsedMemoryMib, q.MemoryMib, mib), usedOf(q.UsedCpus, q.Cpus, count),
-			usedOf(q.UsedDisk, q.Disk, quantity.Text), q.Priority))
+			usedOf(q.UsedDisk, q.Disk, kit.FormatSize), q.Priority))
 	}
 	a.PrintGrid(g)
 }

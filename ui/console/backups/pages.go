@@ -11,7 +11,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/ui/console/kit"
 )
@@ -294,7 +293,7 @@ func pointQuery(p *apipb.BackupPointInfo) []string {
 }
 
 func pointRow(a kit.Request, p *apipb.BackupPointInfo) kit.PanelRow {
-	kind := []string{a.T("incremental"), kit.Unbroken(quantity.Text(p.Stored))}
+	kind := []string{a.T("incremental"), kit.Unbroken(message.SizeText(p.Stored))}
 	if p.Full {
 		kind[0] = a.T("full")
 	}

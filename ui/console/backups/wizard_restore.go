@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 	"quorate/ui/console/vmstart"
@@ -44,7 +44,7 @@ func pointPlan(a kit.Request, in kit.Input) (*apipb.BackupPointInfo, kit.Plan, e
 		PointMs: p.AtMs, Facts: []kit.Fact{
 			{Name: a.T("Restore point"), Text: p.Id},
 			{Name: a.T("Backup target"), Text: p.Target},
-			{Name: a.T("Disks"), Text: quantity.Text(p.Size)},
+			{Name: a.T("Disks"), Text: message.SizeText(p.Size)},
 		},
 	}, nil
 }
@@ -57,7 +57,7 @@ func followPoint(stream *connect.ServerStreamForClient[apipb.BackupUpdate], tell
 		if u.Done {
 			return u, nil
 		}
-		tell(i18n.Say("%s of %s are read.", quantity.Text(u.Read), quantity.Text(u.Total)))
+		tell(i18n.Say("%s of %s are read.", message.SizeText(u.Read), message.SizeText(u.Total)))
 	}
 	if err := stream.Err(); err != nil {
 		return nil, err

@@ -2,7 +2,7 @@ package configuration
 
 import (
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/quorum"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -27,7 +27,7 @@ var setQuorum = kit.Wizard{
 		disks := []kit.Option{{Text: a.T("the present one, or chosen by size")}}
 		for _, d := range a.Status.Disks {
 			if d.Role == "available" || d.Role == "witness" {
-				disks = append(disks, kit.Option{Value: d.Name, Text: d.Name, Hint: quantity.Text(d.Size)})
+				disks = append(disks, kit.Option{Value: d.Name, Text: d.Name, Hint: message.SizeText(d.Size)})
 			}
 		}
 		return []kit.Field{

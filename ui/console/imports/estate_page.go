@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/kit"
 )
 
@@ -68,7 +68,7 @@ func showImport(a kit.Request, run *apipb.EstateImportInfo) {
 			{Name: a.T("Ended at"), Value: kit.PanelCell{AtMs: run.EndedMs}},
 			{Name: a.T("Reason"), Value: kit.PanelCell{Reason: run.CodedReason.Text(run.Reason)}},
 			{Name: a.T("Node"), Value: kit.TextCell(run.Node)},
-			{Name: a.T("Copied"), Value: kit.TextCell(quantity.Text(run.Copied) + " / " + quantity.Text(run.Total))},
+			{Name: a.T("Copied"), Value: kit.TextCell(message.SizeText(run.Copied) + " / " + message.SizeText(run.Total))},
 		},
 	}
 	if run.RemainingMs > 0 {

@@ -7,7 +7,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -59,7 +58,7 @@ func listingHealth(a kit.Request, listing *apipb.EstateListing) kit.Health {
 		bytes += m.Bytes
 	}
 	return kit.Health{
-		Sign: "vms", Title: listing.Source + ": " + a.T("%d VMs", len(listing.Vms)) + ", " + quantity.Text(bytes),
+		Sign: "vms", Title: listing.Source + ": " + a.T("%d VMs", len(listing.Vms)) + ", " + message.SizeText(bytes),
 		Texts: []string{a.T("Ready: %d. Need a decision: %d. Cannot be imported: %d. Imported: %d.",
 			count["ready"], count["undecided"], count["refused"], count["imported"])},
 	}

@@ -7,7 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -18,7 +18,7 @@ func selectionField(a kit.Request, in kit.Input, states ...string) (kit.Field, e
 	f := kit.Field{Name: "vms", Flag: "all", Label: "VMs", Hint: "If you tick none, all of these are taken.", Kind: "several"}
 	for _, m := range listing.GetVms() {
 		if slices.Contains(states, m.State) {
-			f.Options = append(f.Options, kit.Option{Value: m.Id, Text: cmp.Or(m.Choice.GetName(), m.Name), Hint: quantity.Text(m.Bytes)})
+			f.Options = append(f.Options, kit.Option{Value: m.Id, Text: cmp.Or(m.Choice.GetName(), m.Name), Hint: message.SizeText(m.Bytes)})
 		}
 	}
 	if len(f.Options) == 0 {
@@ -131,7 +131,7 @@ func forecastFacts(a kit.Request, forecast *apipb.EstateForecast) []kit.Fact {
 	}
 	facts := []kit.Fact{{Name: a.T("VMs"), Text: a.SomeOf(names)}}
 	for _, v := range forecast.Volumes {
-		facts = append(facts, kit.Fact{Name: v.Volume, Text: a.T("needs %s, has %s free", quantity.Text(v.Needed), quantity.Text(v.Free))})
+		facts = append(facts, kit.Fact{Name: v.Volume, Text: a.T("needs %s, has %s free", message.SizeText(v.Needed), message.SizeText(v.Free))})
 	}
 	if forecast.DurationMs > 0 {
 		facts = append(facts, kit.Fact{Name: a.T("Time to read the source"), Text: a.T("about %s", roughSpan(a, forecast.DurationMs))})

@@ -6,7 +6,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 )
 
@@ -112,7 +112,7 @@ func GroupOptions(s *apipb.StatusResponse, except string) (out []Option) {
 func VolumesOf(a Request) (out []Option) {
 	for _, v := range a.Status.Volumes {
 		if v.State == "online" {
-			out = append(out, Option{Value: v.Name, Text: v.Name, Hint: quantity.Text(max(0, v.Size-v.Used)) + " " + a.T("free")})
+			out = append(out, Option{Value: v.Name, Text: v.Name, Hint: message.SizeText(max(0, v.Size-v.Used)) + " " + a.T("free")})
 		}
 	}
 	return out

@@ -16,7 +16,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 	"quorate/ui/console/i18n"
 )
@@ -178,8 +178,8 @@ func icon(class, name string) template.HTML {
 var functions = template.FuncMap{
 	"sign":  func(kind string) template.HTML { return icon("sign "+kind, kind) },
 	"icon":  func(name string) template.HTML { return icon("icon", name) },
-	"size":  func(bytes int64) string { return Unbroken(quantity.Text(bytes)) },
-	"mib":   func(mib uint64) string { return Unbroken(quantity.Text(int64(mib) << 20)) },
+	"size":  func(bytes int64) string { return Unbroken(message.SizeText(bytes)) },
+	"mib":   func(mib uint64) string { return Unbroken(message.SizeText(int64(mib) << 20)) },
 	"texts": messagepb.Texts,
 	// The page's script converts this to the browser's time zone.
 	"clock": func(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") },

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"quorate/cluster/access"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 )
 
@@ -163,14 +162,14 @@ func NumberCell[N int | int64 | uint32 | uint64](n N) PanelCell {
 }
 
 // SizeCell shows a size, rounded.
-func SizeCell(bytes int64) PanelCell { return PanelCell{Text: Unbroken(quantity.Text(bytes))} }
+func SizeCell(bytes int64) PanelCell { return PanelCell{Text: Unbroken(message.SizeText(bytes))} }
 
 // UsageCell shows how much of a capacity is used.
 func UsageCell(used, size int64) PanelCell {
 	if size <= 0 {
 		return PanelCell{}
 	}
-	return PanelCell{Text: Unbroken(quantity.Text(used)) + " / " + Unbroken(quantity.Text(size)), Gauge: new(min(100, used*100/size))}
+	return PanelCell{Text: Unbroken(message.SizeText(used)) + " / " + Unbroken(message.SizeText(size)), Gauge: new(min(100, used*100/size))}
 }
 
 // StateCell shows a state of the cluster, with its reason.

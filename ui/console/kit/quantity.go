@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/message"
 	"quorate/resources/vm"
 
-	"quorate/internal/input/quantity"
 	"quorate/ui/console/i18n"
 )
 
@@ -59,7 +59,7 @@ func (p Page) LimitText(rate uint64) string {
 	if rate == 0 {
 		return p.T("no limit")
 	}
-	return p.T("%s/s", Unbroken(quantity.Text(int64(rate))))
+	return p.T("%s/s", Unbroken(message.SizeText(int64(rate))))
 }
 
 // SpanText describes a duration by its two largest units, as in "1 h 30 min".
@@ -117,4 +117,4 @@ func DecimalSize(bytes int64) string {
 }
 
 // DiskSizeText describes the size of a disk in the kind of unit in which it was typed.
-func DiskSizeText(bytes int64) string { return cmp.Or(DecimalSize(bytes), quantity.Text(bytes)) }
+func DiskSizeText(bytes int64) string { return cmp.Or(DecimalSize(bytes), message.SizeText(bytes)) }

@@ -8,7 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/kit"
 )
 
@@ -17,7 +17,7 @@ func Options(all []*apipb.MediumInfo, wanted func(kind string) bool) (out []kit.
 	for _, m := range all {
 		if wanted(strings.ToLower(m.Kind)) {
 			name := libraryName(all, m)
-			out = append(out, kit.Option{Value: name, Text: name, Hint: quantity.Text(m.Size)})
+			out = append(out, kit.Option{Value: name, Text: name, Hint: message.SizeText(m.Size)})
 		}
 	}
 	return out

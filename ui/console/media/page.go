@@ -8,7 +8,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -93,7 +92,7 @@ var removeMedium = kit.Wizard{
 			Title: a.T("Delete %s?", m.Name), Command: kit.Clusterctl("media remove", m.Path),
 			Facts: []kit.Fact{
 				{Name: a.T("Volume"), Text: m.Volume},
-				{Name: a.T("Size"), Text: quantity.Text(m.Size)},
+				{Name: a.T("Size"), Text: message.SizeText(m.Size)},
 				{Name: a.T("Used by"), Text: strings.Join(m.Machines, ", ")},
 			},
 			Run: kit.Calling(kit.Service.MediaRemove, &apipb.MediaRemoveRequest{Name: m.Path}, i18n.Say("%s was deleted.", m.Name)),
@@ -122,7 +121,7 @@ var discardUpload = kit.Wizard{
 			Command: kit.Clusterctl("media discard", u.Name).With("--volume", u.Volume).With("--user", u.By),
 			Facts: []kit.Fact{
 				{Name: a.T("User"), Text: u.By},
-				{Name: a.T("Size"), Text: a.T("%s of %s are uploaded.", quantity.Text(u.Received), quantity.Text(u.Size))},
+				{Name: a.T("Size"), Text: a.T("%s of %s are uploaded.", message.SizeText(u.Received), message.SizeText(u.Size))},
 			},
 			Run: func(ctx context.Context, _ kit.Service, _ func(i18n.Phrase)) (kit.Outcome, error) {
 				_, err := uploadClient(a.Server, a.User).UploadCancel(ctx, connect.NewRequest(&apipb.UploadCancelRequest{Id: u.Id, Volume: u.Volume}))

@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/resources"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -56,7 +57,7 @@ func quotasPanel(a kit.Request) kit.Panel {
 
 func quotaCell(used, limit int64) kit.PanelCell {
 	if limit == 0 {
-		return kit.TextCell(kit.Unbroken(quantity.Text(used)))
+		return kit.TextCell(kit.Unbroken(message.SizeText(used)))
 	}
 	return kit.UsageCell(used, limit)
 }

@@ -6,7 +6,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/report"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -143,11 +143,11 @@ func vmFacts(p *kit.Page, v *apipb.RehearsedVm) []kit.PanelFact {
 		{Name: p.T("Runs until"), Value: kit.PanelCell{AtMs: v.KeptUntilMs}},
 	}
 	if v.ReadBytes > 0 {
-		facts = append(facts, textFact(p.T("Disks"), p.T("%s read, %s written", quantity.Text(v.ReadBytes), quantity.Text(v.WrittenBytes))))
+		facts = append(facts, textFact(p.T("Disks"), p.T("%s read, %s written", message.SizeText(v.ReadBytes), message.SizeText(v.WrittenBytes))))
 	}
 	if v.MemoryMib > 0 {
 		facts = append(facts,
-			textFact(p.T("Hardware"), p.T("%s, %d vCPU, %d NIC", quantity.Text(v.MemoryMib<<20), v.Cpus, v.Nics)),
+			textFact(p.T("Hardware"), p.T("%s, %d vCPU, %d NIC", message.SizeText(v.MemoryMib<<20), v.Cpus, v.Nics)),
 			textFact(p.T("Firmware"), report.Firmware(v.Firmware, v.SecureBoot, v.Tpm)))
 	}
 	if v.StateDiscarded {

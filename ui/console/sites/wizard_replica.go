@@ -11,7 +11,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -235,7 +235,7 @@ func followReplica(stream *connect.ServerStreamForClient[apipb.ReplicaUpdate], t
 		case u.Step != "":
 			tell(i18n.Reported(u.CodedStep.Text(u.Step)))
 		default:
-			tell(i18n.Say("%s of %s are copied.", quantity.Text(u.Copied), quantity.Text(u.Total)))
+			tell(i18n.Say("%s of %s are copied.", message.SizeText(u.Copied), message.SizeText(u.Total)))
 		}
 	}
 	return nil, cmp.Or(stream.Err(), i18n.Fault("the task has ended without a result"))

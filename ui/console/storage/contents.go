@@ -9,7 +9,6 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/ui/console/kit"
 )
@@ -79,7 +78,7 @@ func promisedCell(p *kit.Page, v *apipb.VolumeInfo, promised int64) kit.PanelCel
 	cell := kit.SizeCell(promised)
 	if v.Size > 0 && promised > v.Size {
 		cell.Sign = "risk"
-		cell.Detail = p.T("That is more than the volume's %s. If its VMs fill the volume, they pause.", kit.Unbroken(quantity.Text(v.Size)))
+		cell.Detail = p.T("That is more than the volume's %s. If its VMs fill the volume, they pause.", kit.Unbroken(message.SizeText(v.Size)))
 	}
 	return cell
 }

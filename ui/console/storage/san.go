@@ -10,7 +10,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
 	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -109,7 +108,7 @@ func prepareSANLogin(a kit.Request, in kit.Input) (kit.Plan, error) {
 		for _, t := range res.Targets {
 			var sizes []string
 			for _, l := range t.Luns {
-				sizes = append(sizes, quantity.Text(l.Size))
+				sizes = append(sizes, message.SizeText(l.Size))
 			}
 			p.Facts = append(p.Facts, kit.Fact{Name: a.T("iSCSI target"), Text: t.Iqn + ": " + cmp.Or(t.Error, a.SomeOf(sizes))})
 		}

@@ -7,7 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -55,7 +55,7 @@ var drainVolume = kit.Wizard{
 
 // plannedFacts lists what moves by its kind, and each item that stays with its reason.
 func plannedFacts(a kit.Request, u *apipb.VolumeDrainUpdate) []kit.Fact {
-	facts := []kit.Fact{{Name: a.T("Size"), Text: quantity.Text(u.GetTotal())}}
+	facts := []kit.Fact{{Name: a.T("Size"), Text: message.SizeText(u.GetTotal())}}
 	var kinds []string
 	var staying []kit.Fact
 	names := map[string][]string{}
@@ -80,7 +80,7 @@ func followDrain(stream *drainStream, tell func(i18n.Phrase)) (last *apipb.Volum
 	defer stream.Close()
 	for stream.Receive() {
 		last = stream.Msg()
-		tell(i18n.Say("%s of %s are copied.", quantity.Text(last.Copied), quantity.Text(last.Total)))
+		tell(i18n.Say("%s of %s are copied.", message.SizeText(last.Copied), message.SizeText(last.Total)))
 	}
 	return last, stream.Err()
 }

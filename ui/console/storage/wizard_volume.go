@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -22,7 +22,7 @@ var newVolume = kit.Wizard{
 		largestFirst := func(a, b *apipb.DiskInfo) int { return cmp.Compare(b.Size, a.Size) }
 		for _, d := range slices.SortedStableFunc(slices.Values(a.Status.Disks), largestFirst) {
 			if d.Role == "available" {
-				disks = append(disks, kit.Option{Value: d.Name, Text: d.Name, Hint: quantity.Text(d.Size)})
+				disks = append(disks, kit.Option{Value: d.Name, Text: d.Name, Hint: message.SizeText(d.Size)})
 			}
 		}
 		if len(disks) == 0 {

@@ -6,6 +6,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -26,10 +27,10 @@ var growVolume = kit.Wizard{
 	Back: kit.BackToNamed("/volume"), Fields: kit.Carrying("name"),
 	Prepare: onVolume(func(a kit.Request, _ kit.Input, v *apipb.VolumeInfo) (kit.Plan, error) {
 		return kit.Plan{
-			Title: a.T("Grow %s?", v.Name), Facts: []kit.Fact{{Name: a.T("Disk"), Text: v.Disk}, {Name: a.T("Size"), Text: quantity.Text(v.Size)}},
+			Title: a.T("Grow %s?", v.Name), Facts: []kit.Fact{{Name: a.T("Disk"), Text: v.Disk}, {Name: a.T("Size"), Text: message.SizeText(v.Size)}},
 			Command: kit.Clusterctl("csv grow", v.Name),
 			Run: kit.Reporting(kit.Service.CsvGrow, &apipb.CsvGrowRequest{Volume: v.Name}, func(res *apipb.CsvGrowResponse) kit.Outcome {
-				end := kit.Outcome{Text: i18n.Say("%s has grown from %s to %s.", v.Name, quantity.Text(res.From), quantity.Text(res.To))}
+				end := kit.Outcome{Text: i18n.Say("%s has grown from %s to %s.", v.Name, message.SizeText(res.From), message.SizeText(res.To))}
 				if res.To == res.From {
 					end.Text = i18n.Say("%s fills its LUN already: enlarge the LUN on the SAN first.", v.Name)
 				}

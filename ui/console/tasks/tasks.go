@@ -13,7 +13,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/internal/catalog"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 	"quorate/ui/console/rehearsals"
@@ -65,7 +65,7 @@ func taskState(p *kit.Page, t *apipb.TaskInfo) kit.PanelCell {
 	c := p.StateCell(t.State, t.CodedReason.Text(t.Reason))
 	if t.State == "running" && t.Total > 0 {
 		c.Text, c.Gauge = kit.Percent(float64(t.Percent)), new(int64(t.Percent))
-		c.Detail = kit.Unbroken(quantity.Text(t.Done)) + " / " + kit.Unbroken(quantity.Text(t.Total))
+		c.Detail = kit.Unbroken(message.SizeText(t.Done)) + " / " + kit.Unbroken(message.SizeText(t.Total))
 		if t.LeftMs >= 1000 {
 			c.Detail += ", " + p.T("about %s left", p.SpanText(t.LeftMs/1000*1000))
 		}

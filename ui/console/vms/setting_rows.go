@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/resources/vm/vmsetting"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -144,7 +144,7 @@ func rowText(p *kit.Page, row vmsetting.Setting, value any) string {
 		}
 	case int64:
 		if v != 0 && row.Kind == vmsetting.Memory {
-			return quantity.Text(v << 20)
+			return message.SizeText(v << 20)
 		}
 		return cmp.Or(numberOrEmpty(v), p.T("none"))
 	case string:

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/resources/vm/vmsetting"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -159,7 +159,7 @@ func vmDisksSection(p *kit.Page, m *vmDetails) vmSection {
 			text = append(text, p.T("at most %d IOPS", d.MaxIops))
 		}
 		if d.MaxThroughput > 0 {
-			text = append(text, p.T("at most %s/s", quantity.Text(d.MaxThroughput)))
+			text = append(text, p.T("at most %s/s", message.SizeText(d.MaxThroughput)))
 		}
 		if d.NoBackup {
 			text = append(text, p.T("not backed up"))

@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 	"quorate/ui/console/media"
@@ -87,7 +88,7 @@ func thinWarning(p *kit.Page, volume string, size, gain int64) string {
 		return ""
 	}
 	return p.T("The disk has %s, but %s has only %s free. If its VMs fill the volume, they pause.", kit.DiskSizeText(size), v.Name,
-		kit.Unbroken(quantity.Text(free)))
+		kit.Unbroken(message.SizeText(free)))
 }
 
 // chosenDisk returns the disk in the field "disk".

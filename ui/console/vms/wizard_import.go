@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 	"quorate/ui/console/media"
@@ -117,7 +117,7 @@ func importLosses(p *kit.Page, m *apipb.VmImportResponse) []kit.PlanList {
 func importFacts(p *kit.Page, m *apipb.VmImportResponse) []kit.Fact {
 	var disks, nics []string
 	for _, d := range m.Disks {
-		disks = append(disks, quantity.Text(d.Size)+", "+d.Bus)
+		disks = append(disks, message.SizeText(d.Size)+", "+d.Bus)
 	}
 	for _, c := range m.Cards {
 		network := networkWithVLAN(c.Network, c.Vlan)
@@ -134,7 +134,7 @@ func importFacts(p *kit.Page, m *apipb.VmImportResponse) []kit.Fact {
 		firmware += ", TPM 2.0"
 	}
 	return []kit.Fact{
-		{Name: p.T("Memory"), Text: quantity.Text(m.MemoryMib << 20)},
+		{Name: p.T("Memory"), Text: message.SizeText(m.MemoryMib << 20)},
 		{Name: p.T("CPUs"), Text: strconv.Itoa(int(m.Cpus))},
 		{Name: p.T("System"), Text: systemName(p, m.Os)},
 		{Name: p.T("Firmware"), Text: firmware},

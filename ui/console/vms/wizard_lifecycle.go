@@ -10,7 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/resources/vm"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -38,7 +38,7 @@ func reportCopy(ctx context.Context, api kit.Service, name string, tell func(i18
 			}
 			res, _ := kit.Message(api.VmCreateProgress(ctx, connect.NewRequest(&apipb.VmCreateProgressRequest{Name: name})))
 			if res.GetTotal() > 0 { // after an error the previous figures stay
-				tell(i18n.Say("%s of %s are copied.", quantity.Text(res.Copied), quantity.Text(res.Total)))
+				tell(i18n.Say("%s of %s are copied.", message.SizeText(res.Copied), message.SizeText(res.Total)))
 			}
 		}
 	}()

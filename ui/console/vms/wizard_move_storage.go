@@ -7,7 +7,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/input/quantity"
+	"quorate/internal/message"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
 )
@@ -46,7 +46,7 @@ func movingStorage(r *apipb.VmMoveStorageRequest) kit.Work {
 		defer stream.Close()
 		for stream.Receive() {
 			u := stream.Msg()
-			tell(i18n.Say("%s of %s are copied.", quantity.Text(u.Copied), quantity.Text(u.Total)))
+			tell(i18n.Say("%s of %s are copied.", message.SizeText(u.Copied), message.SizeText(u.Total)))
 			if u.Done && !u.Moved {
 				return kit.Outcome{}, i18n.Fault("%s was not moved: %s", r.Name, u.Reason)
 			}
