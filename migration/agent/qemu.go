@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"net"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -13,9 +12,7 @@ import (
 	"quorate/migration"
 )
 
-// QEMU is the part of a VM's process that a migration needs. resources/vm's Machine implements it. If an
-// implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath. If
-// it has BlockedNetwork and ForwardingDelay, a migration waits for bridges with STP.
+// QEMU is the part of a VM's process that a migration needs. resources/vm's Machine implements it.
 type QEMU interface {
 	// Monitor returns the QMP connection. The caller must not close it.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
@@ -25,36 +22,16 @@ type QEMU interface {
 	Wait(ctx context.Context) error
 	// RelayPath returns the path of the Unix socket between QEMU and the relay.
 	RelayPath() string
-}
-
-// relayListener is an optional method of a QEMU that cannot open RelayPath by that name, as in a sandbox.
-type relayListener interface {
-	// ListenRelay creates the socket to which QEMU sends the VM, and returns the URI by which QEMU reaches it.
+	// ListenRelay creates the socket to which QEMU sends the VM, and returns the URI by which QEMU reaches it from its sandbox.
 	ListenRelay() (l net.Listener, uri string, err error)
-}
-
-// relayAwaiter is the counterpart of relayListener on the target node.
-type relayAwaiter interface {
 	// AwaitRelay makes QEMU listen at RelayPath for an incoming VM.
 	AwaitRelay(ctx context.Context) error
-}
-
-func listenRelay(q QEMU) (l net.Listener, uri string, err error) {
-	if custom, ok := q.(relayListener); ok {
-		return custom.ListenRelay()
-	}
-	if err := os.Remove(q.RelayPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, "", err
-	}
-	l, err = net.Listen("unix", q.RelayPath())
-	return l, "unix:" + q.RelayPath(), err
-}
-
-func awaitRelay(ctx context.Context, q QEMU, mon *qmp.Monitor) error {
-	if custom, ok := q.(relayAwaiter); ok {
-		return custom.AwaitRelay(ctx)
-	}
-	return mon.MigrateIncoming(ctx, "unix:"+q.RelayPath())
+	// TakeTPM makes this process's TPM state the one for the VM's next start. It precedes the first run after a migration.
+	TakeTPM(ctx context.Context) error
+	// BlockedNetwork describes a bridge that drops the frames of a NIC now, or returns "".
+	BlockedNetwork() (string, error)
+	// ForwardingDelay returns for how long the bridges drop the frames of a new port.
+	ForwardingDelay() (time.Duration, error)
 }
 
 // Intervals for polling QEMU.
@@ -263,10 +240,8 @@ func transferOf(s qmp.MigrationStatus) migration.Transfer {
 
 // cont resumes a VM, and returns an error unless it is then running.
 func cont(ctx context.Context, q QEMU) error {
-	if m, is := q.(interface{ TakeTPM(context.Context) error }); is {
-		if err := m.TakeTPM(ctx); err != nil {
-			return err
-		}
+	if err := q.TakeTPM(ctx); err != nil {
+		return err
 	}
 	mon, err := q.Monitor(ctx)
 	if err != nil {

@@ -206,7 +206,7 @@ func (t *session) prepare(ctx context.Context) {
 		err = t.setUp(ctx, mon)
 	}
 	if err == nil {
-		err = awaitRelay(ctx, q, mon)
+		err = q.AwaitRelay(ctx)
 	}
 	if err == nil {
 		err = awaitForwarding(ctx, q, func(reason string) { t.tell(migration.NetworkBlocked{Reason: reason}) })

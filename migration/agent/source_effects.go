@@ -214,7 +214,7 @@ func (s *Source) propose(ctx context.Context) {
 
 // start opens the relay and makes QEMU send to it.
 func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
-	l, uri, err := listenRelay(s.c.Machine)
+	l, uri, err := s.c.Machine.ListenRelay()
 	if err != nil {
 		return fmt.Errorf("agent: %w", err)
 	}

@@ -54,8 +54,8 @@ func (s *shutdownAsker) checkRunState(ctx context.Context) error {
 	if cluster.GuestIsDead(string(status.Status)) {
 		return errGuestDead
 	}
-	if guest, can := s.mc.(sleeper); can && status.Status == qmp.RunStateSuspended {
-		return guest.Wake(ctx)
+	if status.Status == qmp.RunStateSuspended {
+		return s.mc.Wake(ctx)
 	}
 	return nil
 }

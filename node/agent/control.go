@@ -29,11 +29,7 @@ func (a *Agent) control(ctx context.Context, act cluster.ControlMachine) error {
 func (a *Agent) executeControl(ctx context.Context, mc Machine, act cluster.ControlMachine) error {
 	switch act.Operation {
 	case pb.Operation_OPERATION_PAUSE:
-		p, can := mc.(interface{ Pause(context.Context) error })
-		if !can {
-			return errors.ErrUnsupported
-		}
-		return p.Pause(ctx)
+		return mc.Pause(ctx)
 	case pb.Operation_OPERATION_RESUME:
 		a.guests.markClockLate(mc)
 		return mc.Cont(ctx)

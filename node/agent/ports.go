@@ -51,7 +51,10 @@ type Machine interface {
 	Status(ctx context.Context) (qmp.Status, error)
 	// Hangs reports whether the vCPUs make no progress although they should be running.
 	Hangs(ctx context.Context) bool
+	// Pause stops the vCPUs, Cont resumes them, and Wake wakes a guest that has gone to sleep.
+	Pause(ctx context.Context) error
 	Cont(ctx context.Context) error
+	Wake(ctx context.Context) error
 	Reset(ctx context.Context) error
 	// PowerDown presses the power button, Quit cuts the power, and Kill kills the process unconditionally.
 	PowerDown(ctx context.Context) error
@@ -117,8 +120,12 @@ type Machines interface {
 
 // Home is a VM's directory on the destination volume of a storage move.
 type Home interface {
+	// DataSize returns how many bytes Make copies for a stopped VM.
+	DataSize() (int64, error)
 	// Make copies the files, except for the disks if they are mirrored.
 	Make(ctx context.Context, mirrored bool) error
+	// CopySettings copies the settings again, which may have changed since Make.
+	CopySettings() error
 	// Settle makes the copy durable, and marks the source directory as left behind.
 	Settle() error
 }

@@ -9,7 +9,6 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
 	"quorate/node/localdb"
-	"quorate/resources/vm"
 )
 
 // A VM that QEMU paused because of a disk error is resumed when its volume responds. If the disk fails again
@@ -59,19 +58,10 @@ func (a *Agent) resume(ctx context.Context, name string) error {
 	return err
 }
 
-// sleeper is a Machine whose guest can go to sleep.
-type sleeper interface {
-	Wake(ctx context.Context) error
-}
-
-var _ sleeper = (*vm.Machine)(nil)
-
 // resumeAndWatch resumes a VM, and returns an error unless it keeps running for resumeWatch. It wakes a guest that sleeps.
 func (a *Agent) resumeAndWatch(ctx context.Context, mc Machine) error {
-	if guest, can := mc.(sleeper); can {
-		if st, err := mc.Status(ctx); err == nil && st.Status == qmp.RunStateSuspended {
-			return guest.Wake(ctx)
-		}
+	if st, err := mc.Status(ctx); err == nil && st.Status == qmp.RunStateSuspended {
+		return mc.Wake(ctx)
 	}
 	if err := mc.Cont(ctx); err != nil {
 		return err

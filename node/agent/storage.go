@@ -166,11 +166,9 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 	if err != nil {
 		return err
 	}
-	if h, can := home.(interface{ DataSize() (int64, error) }); can && mc == nil {
-		size, _ := h.DataSize() // Make reports the error
-		v.updateProgress(act.Group, func(c *copied) { c.total = size })
-	}
 	if mc == nil {
+		size, _ := home.DataSize() // Make reports the error
+		v.updateProgress(act.Group, func(c *copied) { c.total = size })
 		v.allowBackups(wanted, act)
 	}
 	if err := home.Make(wanted, mc != nil); err != nil {
@@ -262,10 +260,8 @@ func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home
 			return err
 		}
 	}
-	if h, can := home.(interface{ CopySettings() error }); can {
-		if err := h.CopySettings(); err != nil {
-			return err
-		}
+	if err := home.CopySettings(); err != nil {
+		return err
 	}
 	return home.Settle()
 }

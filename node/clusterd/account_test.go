@@ -386,8 +386,8 @@ func TestAccessFilesCarryRolesByTag(t *testing.T) {
 			t.Errorf("UserAdd(%v) = %v, want InvalidArgument", request, err)
 		}
 	}
-	if role, err := a.api.RoleOf("tina", nil); err == nil || role != access.Stranger {
-		t.Errorf("RoleOf without a credential = %v, %v, want an error", role, err)
+	if caller, err := a.api.SessionCaller("tina", nil); err == nil || caller.Role != access.Stranger {
+		t.Errorf("SessionCaller without a credential = %v, %v, want an error", caller, err)
 	}
 }
 

@@ -138,13 +138,7 @@ func (h *Handlers) toValidate(ctx context.Context, specs []string) (members []va
 	return members, done, nil
 }
 
-var (
-	_ validate.Node     = askedNode{}
-	_ validate.Sizer    = askedNode{}
-	_ validate.Surveyor = askedNode{}
-	_ validate.Gossiper = askedNode{}
-	_ validate.Kernel   = askedNode{}
-)
+var _ validate.Node = askedNode{}
 
 // toAsk returns validation clients for all nodes of the cluster. This node is called directly.
 func toAsk(m *member.Member) (members []validate.Member, done func(), err error) {
@@ -229,6 +223,7 @@ type nodeService interface {
 	ProbeLun(context.Context, *connect.Request[apipb.ProbeLunRequest]) (*connect.Response[apipb.ProbeLunResponse], error)
 	Reach(context.Context, *connect.Request[apipb.ReachRequest]) (*connect.Response[apipb.ReachResponse], error)
 	Survey(context.Context, *connect.Request[apipb.SurveyRequest]) (*connect.Response[apipb.SurveyResponse], error)
+	ProbeVlans(context.Context, *connect.Request[apipb.ProbeVlansRequest]) (*connect.Response[apipb.ProbeVlansResponse], error)
 }
 
 // Describe implements validate.Node.
@@ -258,7 +253,7 @@ func (a askedNode) SanList(ctx context.Context) ([]*apipb.SanTarget, error) {
 	return res.Msg.Targets, nil
 }
 
-// SanDevice implements validate.Kernel.
+// SanDevice implements validate.Node.
 func (a askedNode) SanDevice(ctx context.Context, path string) ([]*apipb.SanTarget, error) {
 	res, err := a.Service.SanList(ctx, connect.NewRequest(&apipb.SanListRequest{Device: path}))
 	if err != nil {
@@ -276,12 +271,7 @@ func (a askedNode) ProbeLun(ctx context.Context, r *apipb.ProbeLunRequest) (*api
 	return res.Msg, nil
 }
 
-// Reach implements validate.Node.
-func (a askedNode) Reach(ctx context.Context, addresses []string) ([]*apipb.Reached, error) {
-	return a.ReachSized(ctx, addresses, nil)
-}
-
-// ReachSized implements validate.Sizer.
+// ReachSized implements validate.Node.
 func (a askedNode) ReachSized(ctx context.Context, addresses []string, sizes []uint32) ([]*apipb.Reached, error) {
 	res, err := a.Service.Reach(ctx, connect.NewRequest(&apipb.ReachRequest{Addresses: addresses, Sizes: sizes}))
 	if err != nil {
@@ -290,7 +280,7 @@ func (a askedNode) ReachSized(ctx context.Context, addresses []string, sizes []u
 	return res.Msg.Results, nil
 }
 
-// ReachGossip implements validate.Gossiper.
+// ReachGossip implements validate.Node.
 func (a askedNode) ReachGossip(ctx context.Context, addresses []string) ([]*apipb.Reached, error) {
 	res, err := a.Service.Reach(ctx, connect.NewRequest(&apipb.ReachRequest{Addresses: addresses, Gossip: true}))
 	if err != nil {
@@ -299,7 +289,7 @@ func (a askedNode) ReachGossip(ctx context.Context, addresses []string) ([]*apip
 	return res.Msg.Results, nil
 }
 
-// Survey implements validate.Surveyor.
+// Survey implements validate.Node.
 func (a askedNode) Survey(ctx context.Context, hosts []string) (*apipb.SurveyResponse, error) {
 	res, err := a.Service.Survey(ctx, connect.NewRequest(&apipb.SurveyRequest{Hosts: hosts}))
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
@@ -313,13 +303,7 @@ func (a askedNode) Survey(ctx context.Context, hosts []string) (*apipb.SurveyRes
 
 // ProbeVLANs sends and receives tagged frames for the validation of VLANs.
 func (a askedNode) ProbeVLANs(ctx context.Context, r *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error) {
-	service, ok := a.Service.(interface {
-		ProbeVlans(context.Context, *connect.Request[apipb.ProbeVlansRequest]) (*connect.Response[apipb.ProbeVlansResponse], error)
-	})
-	if !ok {
-		return nil, validate.ErrOlder
-	}
-	res, err := service.ProbeVlans(ctx, connect.NewRequest(r))
+	res, err := a.Service.ProbeVlans(ctx, connect.NewRequest(r))
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return nil, validate.ErrOlder
 	}

@@ -225,14 +225,8 @@ func (h *Handlers) UserAuthorities() *x509.CertPool {
 	return chain.Pool(authorities...)
 }
 
-// RoleOf returns the current role for the whole cluster of a user who signed in to the console. credential is the SHA-256
-// of the user's certificate, or the stamp of the user's account. A user without either is root on a node.
-func (h *Handlers) RoleOf(user string, credential []byte) (access.Role, error) {
-	caller, err := h.SessionCaller(user, credential)
-	return caller.Role, err
-}
-
-// SessionCaller is like RoleOf, and also returns the user's roles by tag.
+// SessionCaller returns the current rights of a user who signed in to the console. credential is the SHA-256 of the user's
+// certificate, or the stamp of the user's account. A user without either is root on a node.
 func (h *Handlers) SessionCaller(user string, credential []byte) (caller access.Caller, err error) {
 	m, err := h.member()
 	if err != nil {

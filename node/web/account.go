@@ -69,8 +69,8 @@ func (c *Console) endOwnSession(w http.ResponseWriter, r *http.Request, u kit.Us
 func (c *Console) accountPage(a kit.Request) error {
 	a.Still = true
 	v := &accountView{Display: a.User.Display, Current: a.User.Session, Sessions: ownSessions(a)}
-	if c.sessions != nil && !a.User.Certified && !v.Display {
-		v.IdleMinutes = int64(c.sessions.IdleTimeout().Minutes())
+	if c.SignIn != nil && !a.User.Certified && !v.Display {
+		v.IdleMinutes = int64(c.SignIn.IdleTimeout().Minutes())
 	}
 	if a.ReadsCluster() {
 		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: a.User.Role.Word()})

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"quorate/internal/webcert"
-	"quorate/node/users/signin"
 )
 
 // certificate generates the console's certificate for a host, used unless one is configured. All nodes
@@ -52,8 +51,8 @@ func certificate(secret []byte, host string) (*tls.Certificate, error) {
 // certificateSecret returns the secret from which the certificates are made. Until the database has a key for them it is the secret of
 // the sessions, as on nodes of older versions.
 func (c *Console) certificateSecret() []byte {
-	if keys, is := c.SignIn.(signin.ConsoleKeys); is {
-		if seed := keys.ConsoleKey(); seed != nil {
+	if c.SignIn != nil {
+		if seed := c.SignIn.ConsoleKey(); seed != nil {
 			return seed
 		}
 	}
@@ -72,8 +71,8 @@ type installedCertificate struct {
 // certificateFor returns the installed certificate if it names a host, and else the cluster's own. So one that is for the wrong
 // names, or has expired, leaves a way in by a node's address.
 func (c *Console) certificateFor(host string) (*tls.Certificate, error) {
-	if keys, is := c.SignIn.(signin.ConsoleKeys); is {
-		if pair := keys.InstalledCertificate(); pair.Chain != "" {
+	if c.SignIn != nil {
+		if pair := c.SignIn.InstalledCertificate(); pair.Chain != "" {
 			known := c.installed.Load()
 			if known == nil || known.pair != pair {
 				loaded, err := pair.TLS()
@@ -93,8 +92,8 @@ func (c *Console) certificateFor(host string) (*tls.Certificate, error) {
 
 // Fingerprint is the SHA-256 of the certificate that the console shows at a host, as browsers show it.
 func (c *Console) Fingerprint(host string) (string, error) {
-	if keys, is := c.SignIn.(signin.ConsoleKeys); is { // otherwise that of a new cluster would change a moment later
-		keys.EnsureConsoleKey(context.Background())
+	if c.SignIn != nil { // otherwise that of a new cluster would change a moment later
+		c.SignIn.EnsureConsoleKey(context.Background())
 	}
 	cert, err := c.certificateFor(host)
 	if err != nil {

@@ -16,9 +16,6 @@ import (
 // claimCookie identifies the one browser that may set up a server that is in no cluster.
 const claimCookie = "__Host-quorate-claim"
 
-// claimable is a Cluster whose server can be claimed with a code from root.
-type claimable interface{ RedeemClaimCode(code string) bool }
-
 // showClaim asks for the code. The page has nothing about the server, not even its name.
 func (c *Console) showClaim(w http.ResponseWriter, r *http.Request, err error) {
 	p := kit.Page{Lang: i18n.LanguageOf(r), Node: "Quorate"}
@@ -37,7 +34,7 @@ func (c *Console) claimServer(w http.ResponseWriter, r *http.Request) {
 		c.showClaim(w, r, err)
 		return
 	}
-	if server, is := c.Cluster.(claimable); !is || !server.RedeemClaimCode(r.PostFormValue("code")) {
+	if !c.Cluster.RedeemClaimCode(r.PostFormValue("code")) {
 		c.codes.failed(from, now)
 		c.showClaim(w, r, catalog.ClaimCodeWrong.Err())
 		return

@@ -36,10 +36,11 @@ type Cluster interface {
 	Services() http.Handler
 	// Certified identifies the sender of a request by the certificate that it has shown.
 	Certified(*http.Request) (access.Caller, error)
-	// RoleOf returns the current role of a user who signed in with the certificate that has the given
-	// SHA-256. It returns an error if the certificate was revoked. Without a certificate, the user is root on
-	// a node.
-	RoleOf(user string, certificate []byte) (access.Role, error)
+	// SessionCaller returns the current rights of a signed-in user. credential is the SHA-256 of the user's certificate, or the stamp
+	// of the account; the error says if it was revoked. Without one, the user is root on a node.
+	SessionCaller(user string, credential []byte) (access.Caller, error)
+	// RedeemClaimCode reports whether a code is the one with which root lets a browser claim this server.
+	RedeemClaimCode(code string) bool
 	// ConsoleSecret returns the secret that only the nodes of the cluster share, or nil if the node is in no
 	// cluster.
 	ConsoleSecret() []byte
@@ -68,10 +69,9 @@ type Config struct {
 // Console is the console of one node.
 type Console struct {
 	Config
-	server   *kit.Server
-	codes    codes
-	ended    ended
-	sessions signin.Sessions // nil without Config.SignIn
+	server *kit.Server
+	codes  codes
+	ended  ended
 	// alone replaces the cluster's secret while the node is in no cluster.
 	alone     []byte
 	installed atomic.Pointer[installedCertificate]
@@ -100,9 +100,8 @@ func New(c Config) (*Console, error) {
 			c.Log.Error("cannot load the ended sessions; they are valid again on this node", zap.Error(err))
 		}
 	}
-	if sessions, is := c.SignIn.(signin.Sessions); is {
-		console.sessions = sessions
-		sessions.WatchSignOuts(func(s *pb.Session) bool {
+	if c.SignIn != nil {
+		c.SignIn.WatchSignOuts(func(s *pb.Session) bool {
 			return console.ended.has(s.Id, session{User: s.User, Ends: time.UnixMilli(s.UntilMs).Unix()})
 		})
 	}

@@ -415,6 +415,8 @@ func (f *fake) SessionCaller(name string, credential []byte) (access.Caller, err
 	return access.Caller{Role: role, Owner: f.hasOwner && role == access.Administrator}, err
 }
 
+func (*fake) RedeemClaimCode(string) bool { return false }
+
 // RoleOf returns the roles of the test users. eve has been revoked.
 func (*fake) RoleOf(name string, _ []byte) (access.Role, error) {
 	switch name {

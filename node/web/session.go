@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"quorate/cluster/access"
 	"quorate/node/users/signin"
 	"quorate/ui/console/kit"
 )
@@ -103,9 +102,9 @@ func (c *Console) beginSession(w http.ResponseWriter, r *http.Request, secret []
 	c.endSession(r)
 	s = c.startingNow(s)
 	token := sign(secret, s)
-	if c.sessions != nil {
-		c.sessions.UseSession(s.describe(token), r.RemoteAddr, r.UserAgent())
-		c.sessions.Record(r.Context())
+	if c.SignIn != nil {
+		c.SignIn.UseSession(s.describe(token), r.RemoteAddr, r.UserAgent())
+		c.SignIn.Record(r.Context())
 	}
 	setCookie(w, token, sessionTime)
 }
@@ -115,8 +114,8 @@ func (c *Console) startingNow(s session) session {
 	s.Nonce = rand.Text()
 	s.Began = time.Now().Unix()
 	s.Ends = s.since().Add(sessionTime).Unix()
-	if c.sessions != nil {
-		next := c.sessions.NewSession(s.User)
+	if c.SignIn != nil {
+		next := c.SignIn.NewSession(s.User)
 		s.Ends = next.Until.Unix()
 		s.NewestNode = next.NewestNode
 	}
@@ -136,23 +135,9 @@ func (c *Console) endSession(r *http.Request) {
 func (c *Console) endEverywhere(ctx context.Context, session string, until time.Time) {
 	c.End(session, until)
 	c.Cluster.EndElsewhere(session, until)
-	if c.sessions != nil {
-		c.sessions.Record(ctx)
+	if c.SignIn != nil {
+		c.SignIn.Record(ctx)
 	}
-}
-
-// tagAwareCluster is a Cluster whose users may have roles by tag.
-type tagAwareCluster interface {
-	SessionCaller(user string, credential []byte) (access.Caller, error)
-}
-
-// callerOf returns the current rights of a session's user.
-func (c *Console) callerOf(s session) (access.Caller, error) {
-	if withTags, is := c.Cluster.(tagAwareCluster); is {
-		return withTags.SessionCaller(s.User, s.Certificate)
-	}
-	role, err := c.Cluster.RoleOf(s.User, s.Certificate)
-	return access.Caller{Role: role}, err
 }
 
 var errOver = errors.New("the session has expired")
@@ -176,12 +161,12 @@ func (c *Console) authenticate(r *http.Request) (kit.User, error) {
 	if !is || c.ended.has(hashOf(k.Value), s) {
 		return kit.User{}, errOver
 	}
-	if c.sessions != nil {
-		if err := c.sessions.CheckSession(s.describe(k.Value)); err != nil {
+	if c.SignIn != nil {
+		if err := c.SignIn.CheckSession(s.describe(k.Value)); err != nil {
 			return kit.User{}, err
 		}
 	}
-	by, err := c.callerOf(s)
+	by, err := c.Cluster.SessionCaller(s.User, s.Certificate)
 	if s.Display {
 		by = asReader(by)
 	}

@@ -18,11 +18,11 @@ func isAutomatic(r *http.Request) bool {
 
 // noteActivity postpones the idle timeout of an authenticated request's session, if the user has caused the request.
 func (c *Console) noteActivity(r *http.Request) {
-	if c.sessions == nil || isAutomatic(r) {
+	if c.SignIn == nil || isAutomatic(r) {
 		return
 	}
 	if s, token, valid := c.sessionOf(r); valid {
-		c.sessions.UseSession(s.describe(token), r.RemoteAddr, r.UserAgent())
+		c.SignIn.UseSession(s.describe(token), r.RemoteAddr, r.UserAgent())
 	}
 }
 
@@ -34,7 +34,7 @@ func stayActive(w http.ResponseWriter, _ *http.Request, _ kit.User) {
 // becomeDisplay replaces a session by one for a wall display, which has no idle timeout and can only read.
 func (c *Console) becomeDisplay(w http.ResponseWriter, r *http.Request, _ kit.User) {
 	// Without an idle timeout there may be older nodes, which would give a display all rights of its user.
-	if s, _, valid := c.sessionOf(r); valid && !s.Display && c.sessions != nil && c.sessions.IdleTimeout() > 0 {
+	if s, _, valid := c.sessionOf(r); valid && !s.Display && c.SignIn != nil && c.SignIn.IdleTimeout() > 0 {
 		s.Display = true
 		c.addToRecord(r, record.SignIn, "display", s.User, s.User, nil)
 		c.beginSession(w, r, c.Cluster.ConsoleSecret(), s)

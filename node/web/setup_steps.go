@@ -286,8 +286,7 @@ func prepareCluster(q *setupRequest) (setupWork, error) {
 
 // createCluster can be repeated after a failure of any of its parts.
 func (q *setupRequest) createCluster(ctx context.Context, r *apipb.CreateRequest, tell func(i18n.Phrase)) (end setupOutcome, err error) {
-	owners, canAdd := q.c.SignIn.(signin.FirstOwners)
-	if !canAdd {
+	if q.c.SignIn == nil {
 		return end, errNoCluster
 	}
 	api := q.c.server.Client(q.root)
@@ -299,7 +298,7 @@ func (q *setupRequest) createCluster(ctx context.Context, r *apipb.CreateRequest
 			return end, err
 		}
 	}
-	if end.stamp, err = owners.AddFirstOwner(ctx, q.state.Owner); err != nil {
+	if end.stamp, err = q.c.SignIn.AddFirstOwner(ctx, q.state.Owner); err != nil {
 		return end, err
 	}
 	if proto.Size(q.state.Settings) > 0 {

@@ -91,7 +91,7 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 	}
 	p, err := c.redeemCode(r, code, time.Now())
 	if err == nil {
-		_, err = c.Cluster.RoleOf(p.Name, p.Certificate)
+		_, err = c.Cluster.SessionCaller(p.Name, p.Certificate)
 	}
 	c.addToRecord(r, record.SignIn, "code", p.Name, p.Name, err)
 	if err != nil {

@@ -70,13 +70,7 @@ func (f *freezer) hasAgent(ctx context.Context) bool {
 	if f.machine.AgentPath() == "" {
 		return false
 	}
-	m, can := f.machine.(interface {
-		AgentThere(context.Context) (bool, error)
-	})
-	if !can {
-		return true
-	}
-	there, err := m.AgentThere(ctx)
+	there, err := f.machine.AgentThere(ctx)
 	return there || err != nil
 }
 

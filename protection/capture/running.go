@@ -24,6 +24,8 @@ type Machine interface {
 	Folder() string
 	// AgentPath returns the socket of the VM's guest agent, or "" if it has none.
 	AgentPath() string
+	// AgentThere reports whether the guest agent is connected.
+	AgentThere(ctx context.Context) (bool, error)
 }
 
 // Disk is a disk of a running VM.

@@ -150,6 +150,9 @@ func (d DiskMove) index(s Settings) (int, error) {
 	return i, nil
 }
 
+// CopySettings does nothing, because the settings stay in their directory when one disk moves.
+func (DiskMove) CopySettings() error { return nil }
+
 // Settle makes the copy durable, and fails if Adopt would. From then on the move may be committed.
 func (d DiskMove) Settle() error {
 	hidden := resolve(d.Folder, d.Copy)

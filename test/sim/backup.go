@@ -184,7 +184,7 @@ func (d backupData) transfer(ctx context.Context, span time.Duration, reads func
 	return nil
 }
 
-// Locate implements backupjob.Locator. Namesakes share a directory, as they do in targets that earlier versions have written.
+// Locate implements backupjob.Data. Namesakes share a directory, as they do in targets that earlier versions have written.
 func (d backupData) Locate(_ context.Context, job backupjob.Job) (uuid, directory string, err error) {
 	return fmt.Sprint(job.Machine, "#", d.c.w.checks.backup.namesakes[job.Machine]), job.Machine, nil
 }

@@ -281,6 +281,14 @@ func (p layeredProcess) Follow(ctx context.Context, cp *pb.Checkpoints) error {
 	return nil
 }
 
+// FollowFrozen implements checkpoint.Process. No simulated guest has an agent.
+func (layeredProcess) FollowFrozen(context.Context, *pb.Checkpoints) error {
+	return errors.ErrUnsupported
+}
+
+// Thaw implements checkpoint.Process.
+func (layeredProcess) Thaw(context.Context) error { return nil }
+
 // hold pauses a running VM.
 func (p layeredProcess) hold(ctx context.Context) error {
 	if err := p.answers(ctx); err != nil {

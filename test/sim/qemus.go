@@ -189,6 +189,9 @@ func (h *handle) Cont(ctx context.Context) error {
 	return nil
 }
 
+// Wake implements agent.Machine. No simulated guest sleeps.
+func (*handle) Wake(context.Context) error { return nil }
+
 // Reset implements agent.Machine.
 func (h *handle) Reset(context.Context) error {
 	h.c.w.done.Answers++

@@ -140,6 +140,12 @@ func (h *home) Make(ctx context.Context, _ bool) error {
 	return h.c.pass(ctx, span, h.from, h.to)
 }
 
+// DataSize implements agent.Home.
+func (*home) DataSize() (int64, error) { return 0, nil }
+
+// CopySettings implements agent.Home.
+func (*home) CopySettings() error { return nil }
+
 // Settle implements agent.Home.
 func (h *home) Settle() error {
 	check := &h.c.w.checks.storage

@@ -164,6 +164,8 @@ func (m *machine) Status(context.Context) (qmp.Status, error) {
 }
 
 func (*machine) Hangs(context.Context) bool  { return false }
+func (*machine) Pause(context.Context) error { return errors.ErrUnsupported }
+func (*machine) Wake(context.Context) error  { return nil }
 func (*machine) Cont(context.Context) error  { return nil }
 func (*machine) Reset(context.Context) error { return nil }
 

@@ -36,7 +36,7 @@ func Summary(p protection.Point) *pb.BackupPoint {
 	return &pb.BackupPoint{Id: p.ID, AtMs: p.Time.UnixMilli(), Stored: p.Stored(), Full: !p.Incremental(), Note: p.Warning}
 }
 
-// Locate implements Locator.
+// Locate implements Data.
 func (s Server) Locate(ctx context.Context, job Job) (uuid, directory string, err error) {
 	st, err := s.Open(ctx, job.Target, 0)
 	if err != nil {

@@ -69,8 +69,8 @@ type Job struct {
 	// Cluster and Schedule name the origin of the restore point. Schedule is empty for a manual backup.
 	Cluster, Schedule string
 	ClusterID         string
-	// UUID identifies the VM, and Directory holds its restore points in Target. A Locator sets both; without
-	// one they are empty.
+	// UUID identifies the VM, and Directory holds its restore points in Target. Data.Locate returns both. They are empty in a
+	// job for a peer.
 	UUID, Directory string
 	// Added is when the VM got its name in this cluster, or zero if unknown.
 	Added time.Time
@@ -95,6 +95,8 @@ var ErrEnded = catalog.ItsProcessHasEnded.Err()
 
 // Data accesses VM disks and backup targets. Each call returns soon after its context is cancelled.
 type Data interface {
+	// Locate returns the UUID of a job's VM, and its directory in the target. Points, Remove and Archive take that directory as machine.
+	Locate(ctx context.Context, job Job) (uuid, directory string, err error)
 	// Write stores a restore point, or returns the existing one if the target already has that name.
 	Write(ctx context.Context, job Job) (*pb.BackupPoint, error)
 	// Clean removes anything that a backup attempt of a running VM may have left behind.
@@ -105,12 +107,6 @@ type Data interface {
 	Remove(ctx context.Context, target *pb.BackupTarget, machine string, points []string) error
 	// Archive copies a VM's restore points that are missing from the target's archive.
 	Archive(ctx context.Context, target *pb.BackupTarget, machine string) error
-}
-
-// Locator is a Data that identifies VMs by UUID. Points, Remove and Archive then receive the directory
-// instead of the name.
-type Locator interface {
-	Locate(ctx context.Context, job Job) (uuid, directory string, err error)
 }
 
 // Runner makes the backups of one node.
@@ -247,8 +243,7 @@ func (r *Runner) interrupted(job Job, number uint64) (err error) {
 	return err
 }
 
-// write creates the restore point, unless the attempt is interrupted. It fills in the job's UUID and
-// Directory from a Locator.
+// write creates the restore point, unless the attempt is interrupted. It fills in the job's UUID and Directory.
 func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.BackupPoint, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -277,8 +272,8 @@ func (r *Runner) write(ctx context.Context, job *Job, id, number uint64) (_ *pb.
 		r.mu.Unlock()
 		hold.At(ctx, "backup", attempted.Machine)
 	}
-	if locator, is := r.Data.(Locator); is && job.Peer == nil {
-		if job.UUID, job.Directory, err = locator.Locate(ctx, *job); err != nil {
+	if job.Peer == nil {
+		if job.UUID, job.Directory, err = r.Data.Locate(ctx, *job); err != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
 	}

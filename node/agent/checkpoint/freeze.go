@@ -11,15 +11,8 @@ import (
 	"quorate/protection/capture"
 )
 
-// freezer is a Process whose guest can be frozen.
-type freezer interface {
-	// followFrozen is like Follow, while the guest's file systems are frozen.
-	followFrozen(ctx context.Context, cp *pb.Checkpoints) error
-	// thaw releases a guest that interrupted work has left frozen.
-	thaw(ctx context.Context) error
-}
-
-func (p process) followFrozen(ctx context.Context, cp *pb.Checkpoints) error {
+// FollowFrozen implements Process.
+func (p process) FollowFrozen(ctx context.Context, cp *pb.Checkpoints) error {
 	use, err := p.open(ctx, cp) // before the freeze, which Windows ends after ten seconds
 	if err != nil {
 		return err
@@ -27,18 +20,18 @@ func (p process) followFrozen(ctx context.Context, cp *pb.Checkpoints) error {
 	return capture.WhileFrozen(ctx, p.Machine, use)
 }
 
-func (p process) thaw(ctx context.Context) error { return capture.Thaw(ctx, p.Machine) }
+// Thaw implements Process.
+func (p process) Thaw(ctx context.Context) error { return capture.Thaw(ctx, p.Machine) }
 
 // applyFrozen switches the VM to its new layer while its guest is frozen.
 func (k *work) applyFrozen(ctx context.Context) error {
-	guest, can := k.process.(freezer)
-	if !can {
+	if k.process == nil {
 		return catalog.GuestNotFreezable.Err()
 	}
 	if err := k.Settle(ctx, k.g.Name, k.folder); err != nil {
 		return err
 	}
-	if err := guest.followFrozen(ctx, k.localGroup(k.g.Name).GetCheckpoints()); err != nil {
+	if err := k.process.FollowFrozen(ctx, k.localGroup(k.g.Name).GetCheckpoints()); err != nil {
 		return catalog.FreezeFailed.Err(err)
 	}
 	return nil
@@ -46,11 +39,10 @@ func (k *work) applyFrozen(ctx context.Context) error {
 
 // thawLeftover releases a guest that earlier work has left frozen. A failure must not hold up the checkpoints.
 func (k *work) thawLeftover(ctx context.Context) {
-	guest, can := k.process.(freezer)
-	if !can {
+	if k.process == nil {
 		return
 	}
-	if err := guest.thaw(ctx); errors.Is(err, capture.ErrFrozen) {
+	if err := k.process.Thaw(ctx); errors.Is(err, capture.ErrFrozen) {
 		event := catalog.CheckpointFailedNotThawed.With(k.g.Name, message.OfError(err))
 		_, _ = k.Node.Propose(ctx, notes.Command(k.g.Name, event)) // the next work reports it again
 	}

@@ -46,10 +46,16 @@ type Process interface {
 	// Follow cleans up after earlier work, and switches the VM's writes to the top layer. The top layer is
 	// either the current write layer, or the one above it, which is empty or identical.
 	Follow(ctx context.Context, cp *pb.Checkpoints) error
+	// FollowFrozen is like Follow, while the guest's file systems are frozen.
+	FollowFrozen(ctx context.Context, cp *pb.Checkpoints) error
+	// Thaw releases a guest that interrupted work has left frozen.
+	Thaw(ctx context.Context) error
 	// Remember is like Follow, and also saves the VM's memory for a new checkpoint.
 	Remember(ctx context.Context, cp *pb.Checkpoints) (*pb.SavedState, error)
 	// Merge merges layers that the process has open. After merging the top layer, the VM is paused.
 	Merge(ctx context.Context, cp *pb.Checkpoints, m cluster.Merge, progress Progress) error
+	// LeaveSource switches the process from the source of a fill to the files of its disks.
+	LeaveSource(ctx context.Context) error
 	// Resume resumes the VM if one of the other methods has paused it.
 	Resume(ctx context.Context) error
 	Gone() bool

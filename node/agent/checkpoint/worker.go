@@ -251,8 +251,8 @@ func (k *work) runNext(ctx context.Context) error {
 
 // endFill switches the process to the files of its disks before the commit, after which nothing serves them.
 func (k *work) endFill(ctx context.Context) error {
-	if p, is := k.process.(interface{ LeaveSource(context.Context) error }); is && !mutant.On("source ends under its VM") {
-		if err := p.LeaveSource(ctx); err != nil {
+	if k.process != nil && !mutant.On("source ends under its VM") {
+		if err := k.process.LeaveSource(ctx); err != nil {
 			return err
 		}
 	}

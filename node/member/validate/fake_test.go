@@ -166,6 +166,10 @@ func (f *fake) Survey(context.Context, []string) (*apipb.SurveyResponse, error) 
 	return f.finds, nil
 }
 
+func (*fake) ProbeVLANs(context.Context, *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error) {
+	return nil, ErrOlder
+}
+
 func keysOf(have disk.Reservations) (out []uint64) {
 	for _, k := range have.Keys {
 		out = append(out, uint64(k))

@@ -151,13 +151,7 @@ func reachFrom(ctx context.Context, n *node, paths []*path) {
 			addrs, sizes = append(addrs, p.address), append(sizes, p.mtu)
 		}
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		var got []*apipb.Reached
-		var err error
-		if s, ok := n.Node.(Sizer); ok {
-			got, err = s.ReachSized(ctx, addrs, sizes)
-		} else {
-			got, err = n.Node.Reach(ctx, addrs)
-		}
+		got, err := n.Node.ReachSized(ctx, addrs, sizes)
 		cancel()
 		for i, p := range some {
 			switch {

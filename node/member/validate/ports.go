@@ -46,17 +46,10 @@ func (r *run) ports(ctx context.Context, reached map[*node][]*path) {
 	}
 }
 
-// Gossiper is a Node that can also test whether other nodes respond to its gossip, which uses UDP.
-type Gossiper interface {
-	// ReachGossip is Reach for the addresses of gossip.
-	ReachGossip(ctx context.Context, addresses []string) ([]*apipb.Reached, error)
-}
-
 // gossipFrom makes a member test over UDP the gossip ports that it can reach over TCP. Servers outside a
 // cluster do not gossip.
 func gossipFrom(ctx context.Context, n *node, paths []*path) {
-	g, ok := n.Node.(Gossiper)
-	if !ok || !n.desc.Joined {
+	if !n.desc.Joined {
 		return
 	}
 	reached := slices.DeleteFunc(slices.Clone(paths), func(p *path) bool {
@@ -68,7 +61,7 @@ func gossipFrom(ctx context.Context, n *node, paths []*path) {
 			addrs = append(addrs, p.address)
 		}
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
-		got, err := g.ReachGossip(ctx, addrs)
+		got, err := n.Node.ReachGossip(ctx, addrs)
 		cancel()
 		for i, p := range some {
 			if err == nil && i < len(got) {

@@ -139,11 +139,10 @@ func (r *run) prefersKernel(l *apipb.Lun) bool {
 // kernelLUN inspects a kernel-attached LUN of a node. It refuses cluster members: their volumes may use the
 // same path, and would miss unit attentions, which the SAN reports only to the first command.
 func kernelLUN(ctx context.Context, n *node, path string) ([]*apipb.SanTarget, error) {
-	k, ok := n.Node.(Kernel)
-	if !ok || n.desc.GetJoined() {
+	if n.desc.GetJoined() {
 		return nil, errors.New("a node of a cluster does not test LUNs of its kernel")
 	}
-	return k.SanDevice(ctx, path)
+	return n.Node.SanDevice(ctx, path)
 }
 
 // identity returns the key that identifies a LUN across nodes.

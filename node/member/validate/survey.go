@@ -12,13 +12,6 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// Surveyor is a Node that can also report on the configuration and packages of its server.
-type Surveyor interface {
-	// Survey resolves the names of hosts, at most MaxReach at once, and reports the time source and the
-	// installed programs. The error is ErrOlder if the version of the node cannot do it.
-	Survey(ctx context.Context, hosts []string) (*apipb.SurveyResponse, error)
-}
-
 // ErrOlder means that a node's version does not know a request.
 var ErrOlder = errors.New("its version of Quorate is too old to report this")
 
@@ -42,11 +35,7 @@ func (r *run) survey(ctx context.Context) surveys {
 	r.each(func(n *node) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		err := ErrOlder
-		var got *apipb.SurveyResponse
-		if s, ok := n.Node.(Surveyor); ok {
-			got, err = s.Survey(ctx, hosts)
-		}
+		got, err := n.Node.Survey(ctx, hosts)
 		mu.Lock()
 		defer mu.Unlock()
 		found[n] = got

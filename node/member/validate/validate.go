@@ -43,19 +43,18 @@ type Node interface {
 	SanDiscover(ctx context.Context, portal string) ([]*apipb.SanTarget, error)
 	SanList(ctx context.Context) ([]*apipb.SanTarget, error)
 	ProbeLun(ctx context.Context, r *apipb.ProbeLunRequest) (*apipb.ProbeLunResponse, error)
-	// Reach connects to addresses, host:port, at most MaxReach at once.
-	Reach(ctx context.Context, addresses []string) ([]*apipb.Reached, error)
-}
-
-// Sizer is a Node that can also send an unfragmented packet of a given size to each address.
-type Sizer interface {
-	// ReachSized is Reach with the size of a packet for each address, in bytes; 0 is none.
-	ReachSized(ctx context.Context, addresses []string, sizes []uint32) ([]*apipb.Reached, error)
-}
-
-// Kernel is a Node that can also inspect a kernel-attached LUN: Fibre Channel, SAS or dm-multipath.
-type Kernel interface {
+	// SanDevice inspects a kernel-attached LUN: Fibre Channel, SAS or dm-multipath.
 	SanDevice(ctx context.Context, path string) ([]*apipb.SanTarget, error)
+	// ReachSized connects to addresses, host:port, at most MaxReach at once. It sends each an unfragmented packet of its size in bytes,
+	// unless that is 0.
+	ReachSized(ctx context.Context, addresses []string, sizes []uint32) ([]*apipb.Reached, error)
+	// ReachGossip tests whether other nodes respond to gossip, which uses UDP.
+	ReachGossip(ctx context.Context, addresses []string) ([]*apipb.Reached, error)
+	// Survey resolves the names of hosts, at most MaxReach at once, and reports the time source and the
+	// installed programs. The error is ErrOlder if the version of the node cannot do it.
+	Survey(ctx context.Context, hosts []string) (*apipb.SurveyResponse, error)
+	// ProbeVLANs sends and receives tagged frames. The error is ErrOlder if the version of the node cannot do it.
+	ProbeVLANs(ctx context.Context, r *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error)
 }
 
 // MaxDisks limits the kernel-attached LUNs in a run.

@@ -15,11 +15,6 @@ import (
 	"quorate/internal/input/quantity"
 )
 
-// vlanProber is a Node that can send and receive tagged frames. The error is ErrOlder if its version cannot.
-type vlanProber interface {
-	ProbeVLANs(ctx context.Context, r *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error)
-}
-
 // vlanProbeTimes are the durations of a probe and of its repetition. A probe is repeated before a fault is reported,
 // because a busy node may have begun too late.
 var vlanProbeTimes = []time.Duration{2 * time.Second, 6 * time.Second}
@@ -120,14 +115,11 @@ func (r *run) probeSegment(ctx context.Context, s *segment, session string, ids 
 	responses, errs := make([]*apipb.ProbeVlansResponse, len(r.nodes)), make([]error, len(r.nodes))
 	var wg sync.WaitGroup
 	for i, n := range r.nodes {
-		errs[i] = ErrOlder
-		if p, ok := n.Node.(vlanProber); ok {
-			wg.Go(func() {
-				responses[i], errs[i] = p.ProbeVLANs(ctx, &apipb.ProbeVlansRequest{
-					Session: session, Sender: n.Name, Bridge: s.bridges[i], Vlans: ids, DurationMs: uint32(duration.Milliseconds()),
-				})
+		wg.Go(func() {
+			responses[i], errs[i] = n.Node.ProbeVLANs(ctx, &apipb.ProbeVlansRequest{
+				Session: session, Sender: n.Name, Bridge: s.bridges[i], Vlans: ids, DurationMs: uint32(duration.Milliseconds()),
 			})
-		}
+		})
 	}
 	wg.Wait()
 	f := newVLANFindings()

@@ -15,13 +15,6 @@ import (
 	"quorate/internal/webcert"
 )
 
-// ConsoleKeys is the part of Service that keeps the key of the console's certificates.
-type ConsoleKeys interface {
-	ConsoleKey() []byte
-	EnsureConsoleKey(ctx context.Context)
-	InstalledCertificate() webcert.Pair
-}
-
 const consoleKeySize = 32
 
 // ConsoleKey returns the seed of the key, or nil if the database has none yet. A server that is in no cluster has its own, and

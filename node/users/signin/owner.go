@@ -31,11 +31,6 @@ func (s *Service) ConfirmOwner(ctx context.Context, m *member.Member, user, pass
 	return err
 }
 
-// FirstOwners is the part of Service that the console's first run needs.
-type FirstOwners interface {
-	AddFirstOwner(ctx context.Context, owner *pb.Account) (stamp []byte, err error)
-}
-
 // AddFirstOwner gives a new cluster the account, with its password and second factor, that was set up before the cluster existed.
 func (s *Service) AddFirstOwner(ctx context.Context, owner *pb.Account) (stamp []byte, err error) {
 	m, err := s.member()

@@ -2,7 +2,6 @@ package signin
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -15,16 +14,6 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 )
-
-// Sessions is the part of Service that tells the console which of its correctly signed cookies are still valid.
-type Sessions interface {
-	NewSession(user string) Session
-	CheckSession(Session) error
-	UseSession(s Session, address, userAgent string)
-	WatchSignOuts(signedOut func(*pb.Session) bool)
-	Record(ctx context.Context)
-	IdleTimeout() time.Duration
-}
 
 // Session is what the cookie of a session says.
 type Session struct {

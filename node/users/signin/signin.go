@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/webcert"
 	"quorate/node/member"
 	"quorate/node/users/signin/oidc"
 	"quorate/node/users/signin/throttle"
@@ -59,6 +60,22 @@ type Authenticator interface {
 	BeginWithProvider(ctx context.Context, directory, redirectURL string) (oidc.Flow, string, error)
 	FinishWithProvider(ctx context.Context, from Origin, flow oidc.Flow, state, code string) (Result, error)
 	PreviewWithProvider(ctx context.Context, flow oidc.Flow, state, code string) (Preview, error)
+
+	// These tell the console which of its correctly signed cookies are still valid.
+	NewSession(user string) Session
+	CheckSession(Session) error
+	UseSession(s Session, address, userAgent string)
+	WatchSignOuts(signedOut func(*pb.Session) bool)
+	Record(ctx context.Context)
+	IdleTimeout() time.Duration
+
+	// These keep the key and the certificate of the console.
+	ConsoleKey() []byte
+	EnsureConsoleKey(ctx context.Context)
+	InstalledCertificate() webcert.Pair
+
+	// AddFirstOwner is for the console's first run.
+	AddFirstOwner(ctx context.Context, owner *pb.Account) (stamp []byte, err error)
 }
 
 // Service signs users in on one node.
