@@ -287,7 +287,7 @@ func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) 
 	}
 	level, how := Info, catalog.WithoutLoss.With()
 	if k.Forced {
-		level, how = Warning, catalog.ByForce.With(k.From)
+		level, how = Warning, catalog.ByForce.With(k.CodedFrom.Text(k.From))
 	}
 	d.eventAt(c, level, r.Machine, catalog.ReplicaFailedOver.With(r.Machine, r.Peer, how))
 	d.backupsFollow(c, r.Machine, !k.Forced)

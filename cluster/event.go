@@ -22,12 +22,20 @@ const CodeFormat = 17
 // FitFormat returns the command as it may be proposed: without the codes of its texts if an older node would not know them. The
 // command itself is not changed.
 func FitFormat(s *pb.State, c *pb.Command) *pb.Command {
-	if FormatOf(s) >= CodeFormat {
+	if FormatOf(s) >= codeFormatOf(c) {
 		return c
 	}
 	c = proto.CloneOf(c)
 	messagepb.Strip(c)
 	return c
+}
+
+// codeFormatOf returns the format from which a command has the codes of its texts.
+func codeFormatOf(c *pb.Command) uint32 {
+	if c.GetNodeReturned() != nil || c.GetReplicaTake() != nil {
+		return 18
+	}
+	return CodeFormat
 }
 
 // coded returns the code of a text as the database stores it. An older node that applies the same command stores none.

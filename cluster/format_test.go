@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
 	"quorate/resources"
 	"quorate/resources/vm"
@@ -391,4 +392,19 @@ func TestFormatIsUpgradedWhenAllNodesSupportIt(t *testing.T) {
 	}
 	d.refused(add(Format-1), "upgrade it, then add it")
 	d.must(add(Format))
+}
+
+func TestCodesWaitForTheFormatOfTheirField(t *testing.T) {
+	code := messagepb.Of(catalog.IsQuarantined.With())
+	for _, c := range []*pb.Command{
+		{Kind: &pb.Command_NodeReturned{NodeReturned: &pb.NodeReturned{CodedStay: []*messagepb.Message{code}}}},
+		{Kind: &pb.Command_ReplicaTake{ReplicaTake: &pb.ReplicaTake{CodedFrom: code}}},
+	} {
+		for format, want := range map[uint32]bool{17: false, 18: true} {
+			fitted := FitFormat(&pb.State{Cluster: &pb.Cluster{Format: format}}, c)
+			if kept := proto.Equal(fitted, c); kept != want {
+				t.Errorf("in format %d, %v keeps its code: %v, want %v", format, c, kept, want)
+			}
+		}
+	}
 }

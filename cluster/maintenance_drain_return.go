@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 	"quorate/resources"
 )
@@ -20,7 +20,7 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 	}
 	over := in.Now.Sub(seen.since) >= failbackTimeout
 	var out []*pb.Command
-	var stay []string
+	var stay []message.Text
 	waits := false
 	moving := 0
 	for _, g := range in.Holdings.migrating(in.State) {
@@ -38,9 +38,9 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 		cmd, why := p.failbackCommand(in, g, n)
 		switch {
 		case set.GetTimes() >= maxSetbacks:
-			stay = append(stay, name+" ("+set.Why+")")
-		case why != "" && over:
-			stay = append(stay, name+" ("+why+")")
+			stay = append(stay, catalog.VMStaysBecause.With(name, set.CodedWhy.Text(set.Why)))
+		case !why.IsZero() && over:
+			stay = append(stay, catalog.VMStaysBecause.With(name, why))
 		case cmd.GetMigrationStart() != nil && (c.pauses(in, name, set) || moving >= MovesIn(in.State)):
 			waits = true
 		case cmd != nil && len(out) < maxAssigned:
@@ -55,28 +55,30 @@ func (c *Controller) giveBack(in Input, n *pb.Node) []*pb.Command {
 		return out // volumes return after the VMs
 	}
 	volumes, kept, more := volumesBack(in.State, n, over)
-	out, stay = append(out, volumes...), append(stay, kept...)
+	out, stay = append(out, volumes...), append(stay, message.Plains(kept)...)
 	if more {
 		return out
 	}
 	delete(c.drains.returns, n.Id)
-	return append(out, &pb.Command{Kind: &pb.Command_NodeReturned{NodeReturned: &pb.NodeReturned{Node: n.Id, Stay: stay}}})
+	returned := &pb.NodeReturned{Node: n.Id}
+	returned.Stay, returned.CodedStay = messagepb.SplitAll(stay)
+	return append(out, &pb.Command{Kind: &pb.Command_NodeReturned{NodeReturned: returned}})
 }
 
 // failbackCommand returns the command that moves a VM back to a node, or why it cannot return now.
-func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Command, why string) {
+func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Command, why message.Text) {
 	how := LeaveLive
 	switch state := g.Status.GetState(); {
 	case quarantined(n):
-		return nil, inQuarantine
+		return nil, catalog.IsQuarantined.With()
 	case g.Migration != nil, g.Saving != nil, g.Saved.GetTo() != 0, activeStorageMove(g) != nil, filling(g), hasAttachment(in.State, g):
-		return nil, "another operation on it is in progress"
+		return nil, catalog.OtherOperationInProgress.With()
 	case in.State.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP:
-		return nil, nodeNamed(in.State, g.Owner) + ", its owner, is down"
+		return nil, catalog.NamedOwnerIsDown.With(nodeNamed(in.State, g.Owner))
 	case isStopped(g):
 		how = LeaveOff
 	case state != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return nil, "it is " + GroupStateOf(state)
+		return nil, catalog.InState.With(GroupStateOf(state))
 	}
 	set := slices.DeleteFunc(slices.Clone(p.nodes), func(c resources.Candidate) bool { return c.ID != n.Id })
 	if set[0].Unfit == "" {
@@ -87,12 +89,12 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 		need.MemoryMiB, need.CPUs = 0, 0
 	} else {
 		if rule, seat := p.with.apartFromRule(g); rule != "" {
-			return nil, fmt.Sprintf("it follows other VMs to %s, by rule %s", nodeNamed(in.State, seat), rule)
+			return nil, catalog.FollowsOtherVMs.With(nodeNamed(in.State, seat), rule)
 		}
 		p.with.addFollowers(p.with.relations(g.Name), g, &set[0])
 	}
 	if to := resources.Place(need, set); to.Node == 0 {
-		return nil, to.Explain().String()
+		return nil, to.Explain()
 	}
 	p.take(n.Id, need)
 	p.with.now[g.Name] = n.Id
@@ -102,9 +104,9 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 			Kind: &pb.Command_GroupAssign{
 				GroupAssign: &pb.GroupAssign{Name: g.Name, Epoch: g.Epoch, To: n.Id, Reason: reason.String(), CodedReason: messagepb.Of(reason)},
 			},
-		}, ""
+		}, message.Text{}
 	}
-	return startMove(g.Name, n.Id), ""
+	return startMove(g.Name, n.Id), message.Text{}
 }
 
 // volumesBack fails the coordinator roles of volumes back to a node. more is true if some roles are still

@@ -50,7 +50,7 @@ func TestUnhealthyNodeGetsNoFailback(t *testing.T) {
 		"":                             func(*pb.State) {},
 		"it is down":                   func(s *pb.State) { s.Nodes[1].State = pb.NodeState_NODE_STATE_DOWN },
 		"its clusterd does not answer": func(s *pb.State) { s.Nodes[1].Unmonitored = true },
-		inQuarantine:                   func(s *pb.State) { s.Nodes[1].QuarantinedMs = 5 },
+		"it is quarantined":            func(s *pb.State) { s.Nodes[1].QuarantinedMs = 5 },
 		"it does not reach V2":         func(s *pb.State) { s.Volumes["V2"].Status[1].State = PathLost },
 		"it does not reach V1, V2": func(s *pb.State) {
 			s.Volumes["V1"].Status[1].State = "redirected"

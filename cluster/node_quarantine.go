@@ -28,9 +28,6 @@ const (
 	quarantineShare = 4
 )
 
-// inQuarantine is the reason why a quarantined node gets only the groups that no other node can run.
-const inQuarantine = "it is quarantined"
-
 func quarantined(n *pb.Node) bool { return n.GetQuarantinedMs() != 0 }
 
 // withinQuarantineTime reports whether two times are less than QuarantineFor apart.

@@ -5,6 +5,8 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 )
 
 // nodeResume ends the drain of a node. Groups that were stopped or saved for it start again on the
@@ -72,6 +74,10 @@ func (d *Database) nodeReturned(c *pb.Command, k *pb.NodeReturned) *pb.Result {
 	if len(k.Stay) > 0 {
 		level = Warning
 	}
-	d.eventAt(c, level, n.Name, catalog.NodeReturned.With(n.Name, withNames(catalog.ListStay.With(), k.Stay)))
+	stay := withNames(catalog.ListStay.With(), k.Stay)
+	if len(k.CodedStay) > 0 {
+		stay = catalog.LabelledList.With(catalog.ListStay.With(), message.Join(messagepb.Texts(k.CodedStay, k.Stay), ", "))
+	}
+	d.eventAt(c, level, n.Name, catalog.NodeReturned.With(n.Name, stay))
 	return ok()
 }

@@ -5,7 +5,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quorate/internal/message"
 )
+
+var stp = message.Plain("STP")
 
 func TestTargetWaitsForItsBridges(t *testing.T) {
 	const killed = "KillTargetQEMU "
@@ -24,7 +28,7 @@ func TestTargetWaitsForItsBridges(t *testing.T) {
 	} {
 		now, target := time.Unix(10, 0), NewTarget(TargetOptions{})
 		target.Step(now, Offered{})
-		if got := target.Step(now, NetworkBlocked{Reason: "STP"}); len(got) != 1 || got[0] != (SendWaiting{Reason: "STP"}) {
+		if got := target.Step(now, NetworkBlocked{Reason: stp}); len(got) != 1 || got[0] != (SendWaiting{Reason: stp}) {
 			t.Fatalf("effects of NetworkBlocked = %#v, want SendWaiting with the reason", got)
 		}
 		var names []string
@@ -42,7 +46,7 @@ func TestSourceWaitsLongerForTargetWithSTP(t *testing.T) {
 		2 * time.Minute: "PrepareTarget Note AwaitTurn",
 		3 * time.Minute: "PrepareTarget Note CloseRelay KillTarget SourceFinished:stayed",
 	} {
-		if got := drive(NewSource(SourceOptions{}), running, Begin{}, TargetWaiting{Reason: "STP"}, wait(waited), TargetReady{}); got != want {
+		if got := drive(NewSource(SourceOptions{}), running, Begin{}, TargetWaiting{Reason: stp}, wait(waited), TargetReady{}); got != want {
 			t.Errorf("after %v: effects = %q, want %q", waited, got, want)
 		}
 	}

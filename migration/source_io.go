@@ -18,7 +18,7 @@ type (
 	// supports: the offered one, or a simpler one.
 	TargetReady struct{ Carriage Carriage }
 	// TargetWaiting means that the target has created the VM, and waits for its network before it is ready.
-	TargetWaiting struct{ Reason string }
+	TargetWaiting struct{ Reason message.Text }
 	// ItsTurn answers AwaitTurn: the copy may begin.
 	ItsTurn struct{}
 	// TargetFailed means that the target could not create, load or run the VM; its process has

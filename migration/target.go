@@ -38,7 +38,7 @@ type Target struct {
 	// renounced is when the target last tried to abort the migration in the database.
 	renounced time.Time
 	unsure    bool         // a Kill or silence came while the process was being created
-	blocked   string       // why the NICs are cut off
+	blocked   message.Text // why the NICs are cut off
 	failed    message.Text // why QEMU did not run the VM
 }
 

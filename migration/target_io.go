@@ -13,7 +13,7 @@ type (
 	Prepared struct{}
 	// NetworkBlocked means that the VM's process is ready, but a bridge does not forward the frames of its
 	// NICs yet. Prepared follows when it does.
-	NetworkBlocked struct{ Reason string }
+	NetworkBlocked struct{ Reason message.Text }
 	// PrepareFailed means that the QEMU process could not be created and was cleaned up.
 	PrepareFailed struct {
 		Reason string
@@ -73,7 +73,7 @@ type (
 	// SendReady tells the source that the VM's process is ready.
 	SendReady struct{}
 	// SendWaiting tells the source why the target is not ready yet.
-	SendWaiting struct{ Reason string }
+	SendWaiting struct{ Reason message.Text }
 	// SendLoaded tells the source that the VM is complete and paused.
 	SendLoaded struct{}
 	// SendRunning tells the source that the VM runs here.

@@ -38,7 +38,7 @@ func shutdownLeft(n *pb.Node, now time.Time) time.Duration {
 func addNodeOutage(s *pb.State, n *pb.Node, out *apipb.NodeInfo, now time.Time) {
 	if left := shutdownLeft(n, now); left > 0 {
 		out.State = "fencing"
-		out.Reason, out.CodedReason = messagepb.Split(catalog.GuestsShutDown.With(message.Plain(withoutDuration(n.Fence.Reason)), left))
+		out.Reason, out.CodedReason = messagepb.Split(catalog.GuestsShutDown.With(downReason(n), left))
 	}
 	if n.Silence == nil {
 		return

@@ -79,6 +79,12 @@ func withoutDuration(reason string) string {
 	return measuredReason.ReplaceAllString(reason, "$1 has $2")
 }
 
+// downReason returns why a node was declared dead. A reason that withoutDuration changes has no code.
+func downReason(n *pb.Node) message.Text {
+	reason := n.Fence.GetReason()
+	return n.Fence.GetCodedReason().Text(reason).Or(withoutDuration(reason))
+}
+
 // Node describes a node for operators.
 func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 	out := &apipb.NodeInfo{
@@ -108,7 +114,7 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 			Device: w.Device, TimeoutMs: w.TimeoutMs, Fault: w.Fault, Late: err == nil && w.TimeoutMs >= p.Lease.Milliseconds(),
 		}
 	}
-	out.Reason, out.CodedReason = withoutDuration(n.Fence.GetReason()), nil
+	out.Reason, out.CodedReason = messagepb.Split(downReason(n))
 	if _, without := cluster.FencedWhereReached(s, n); len(without) > 0 {
 		out.Reason, out.CodedReason = messagepb.Split(catalog.FencedExcept.With(out.CodedReason.Text(out.Reason), message.ListOf(without, ", ")))
 	}

@@ -22185,6 +22185,7 @@ type ReplicaTake struct {
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	Forced        bool                   `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"` // describes the data that the VM runs with, for the event
+	CodedFrom     *messagepb.Message     `protobuf:"bytes,3003,opt,name=coded_from,json=codedFrom,proto3" json:"coded_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22238,6 +22239,13 @@ func (x *ReplicaTake) GetFrom() string {
 		return x.From
 	}
 	return ""
+}
+
+func (x *ReplicaTake) GetCodedFrom() *messagepb.Message {
+	if x != nil {
+		return x.CodedFrom
+	}
+	return nil
 }
 
 // ReplicaRestore restores a replication record from a backup of the cluster.
@@ -30527,6 +30535,7 @@ type NodeReturned struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
 	Stay          []string               `protobuf:"bytes,2,rep,name=stay,proto3" json:"stay,omitempty"` // the groups and volumes that do not fail back, each with the reason
+	CodedStay     []*messagepb.Message   `protobuf:"bytes,3002,rep,name=coded_stay,json=codedStay,proto3" json:"coded_stay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -30571,6 +30580,13 @@ func (x *NodeReturned) GetNode() uint64 {
 func (x *NodeReturned) GetStay() []string {
 	if x != nil {
 		return x.Stay
+	}
+	return nil
+}
+
+func (x *NodeReturned) GetCodedStay() []*messagepb.Message {
+	if x != nil {
+		return x.CodedStay
 	}
 	return nil
 }
@@ -33943,11 +33959,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\bR\x04done\x12\x16\n" +
 	"\x06cancel\x18\x03 \x01(\tR\x06cancel\x12:\n" +
-	"\fcoded_cancel\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedCancel\"S\n" +
+	"\fcoded_cancel\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\vcodedCancel\"\x8b\x01\n" +
 	"\vReplicaTake\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x16\n" +
 	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\"G\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x126\n" +
+	"\n" +
+	"coded_from\x18\xbb\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x12R\tcodedFrom\"G\n" +
 	"\x0eReplicaRestore\x125\n" +
 	"\areplica\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ReplicaR\areplica\"L\n" +
 	"\fAuthorityAdd\x12 \n" +
@@ -34607,10 +34625,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"DrainWaits\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\x124\n" +
-	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"6\n" +
+	"\tcoded_why\x18\xba\x17 \x01(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x11R\bcodedWhy\"n\n" +
 	"\fNodeReturned\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x12\n" +
-	"\x04stay\x18\x02 \x03(\tR\x04stay\"1\n" +
+	"\x04stay\x18\x02 \x03(\tR\x04stay\x126\n" +
+	"\n" +
+	"coded_stay\x18\xba\x17 \x03(\v2\x10.quorate.MessageB\x04\x88\xb5\x18\x12R\tcodedStay\"1\n" +
 	"\x06Disarm\x12\x15\n" +
 	"\x06for_ms\x18\x01 \x01(\x03R\x05forMs\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\"5\n" +
@@ -35868,136 +35888,138 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	50,  // 502: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
 	430, // 503: quorate.cluster.v1.ReplicaReceive.coded_fault:type_name -> quorate.Message
 	430, // 504: quorate.cluster.v1.ReplicaLeave.coded_cancel:type_name -> quorate.Message
-	54,  // 505: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	88,  // 506: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	121, // 507: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	430, // 508: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
-	139, // 509: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	124, // 510: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	430, // 511: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
-	430, // 512: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
-	130, // 513: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	129, // 514: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	142, // 515: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	143, // 516: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	15,  // 517: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	430, // 518: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
-	430, // 519: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
-	147, // 520: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	145, // 521: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	430, // 522: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
-	150, // 523: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	175, // 524: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	159, // 525: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	154, // 526: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	152, // 527: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	19,  // 528: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	430, // 529: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
-	160, // 530: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	100, // 531: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	97,  // 532: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	89,  // 533: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 534: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 535: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	430, // 536: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
-	94,  // 537: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
-	430, // 538: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
-	429, // 539: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
-	430, // 540: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
-	101, // 541: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	17,  // 542: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	183, // 543: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	430, // 544: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
-	182, // 545: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	179, // 546: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	430, // 547: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
-	308, // 548: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	309, // 549: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	177, // 550: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	174, // 551: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	430, // 552: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
-	175, // 553: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	313, // 554: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	421, // 555: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	325, // 556: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	315, // 557: quorate.cluster.v1.EstateSource.access:type_name -> quorate.cluster.v1.EstateAccess
-	422, // 558: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
-	423, // 559: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
-	318, // 560: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
-	430, // 561: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
-	424, // 562: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
-	316, // 563: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
-	319, // 564: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
-	430, // 565: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
-	316, // 566: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
-	315, // 567: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
-	425, // 568: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
-	426, // 569: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
-	430, // 570: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
-	430, // 571: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
-	427, // 572: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	430, // 573: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
-	327, // 574: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	430, // 575: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
-	118, // 576: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	430, // 577: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
-	117, // 578: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	430, // 579: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
-	430, // 580: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
-	430, // 581: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
-	430, // 582: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
-	9,   // 583: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	345, // 584: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	128, // 585: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	428, // 586: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	350, // 587: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	12,  // 588: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	430, // 589: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
-	430, // 590: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
-	365, // 591: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	21,  // 592: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
-	377, // 593: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
-	376, // 594: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
-	121, // 595: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	142, // 596: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	144, // 597: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	150, // 598: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	119, // 599: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	120, // 600: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	160, // 601: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	32,  // 602: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	51,  // 603: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	54,  // 604: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	40,  // 605: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	42,  // 606: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	30,  // 607: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	64,  // 608: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	66,  // 609: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	78,  // 610: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
-	314, // 611: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
-	50,  // 612: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	430, // 613: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
-	44,  // 614: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	107, // 615: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
-	108, // 616: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
-	126, // 617: quorate.cluster.v1.Node.UplinkSetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	126, // 618: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	126, // 619: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	147, // 620: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	316, // 621: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	316, // 622: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
-	326, // 623: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	431, // 624: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	431, // 625: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	431, // 626: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	432, // 627: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	432, // 628: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	433, // 629: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	630, // [630:630] is the sub-list for method output_type
-	630, // [630:630] is the sub-list for method input_type
-	630, // [630:630] is the sub-list for extension type_name
-	624, // [624:630] is the sub-list for extension extendee
-	0,   // [0:624] is the sub-list for field type_name
+	430, // 505: quorate.cluster.v1.ReplicaTake.coded_from:type_name -> quorate.Message
+	54,  // 506: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	88,  // 507: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	121, // 508: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	430, // 509: quorate.cluster.v1.NodeDown.coded_reason:type_name -> quorate.Message
+	139, // 510: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	124, // 511: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	430, // 512: quorate.cluster.v1.PowerCut.coded_reason:type_name -> quorate.Message
+	430, // 513: quorate.cluster.v1.PowerFailed.coded_why:type_name -> quorate.Message
+	130, // 514: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	129, // 515: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	142, // 516: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	143, // 517: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	15,  // 518: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	430, // 519: quorate.cluster.v1.QuorumSet.coded_why:type_name -> quorate.Message
+	430, // 520: quorate.cluster.v1.VolumeAssign.coded_reason:type_name -> quorate.Message
+	147, // 521: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	145, // 522: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	430, // 523: quorate.cluster.v1.VolumeMove.coded_reason:type_name -> quorate.Message
+	150, // 524: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	175, // 525: quorate.cluster.v1.GroupAdd.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	159, // 526: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	154, // 527: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	152, // 528: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	19,  // 529: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	430, // 530: quorate.cluster.v1.GroupAnswer.coded_why:type_name -> quorate.Message
+	160, // 531: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	100, // 532: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	97,  // 533: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	89,  // 534: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 535: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 536: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	430, // 537: quorate.cluster.v1.UpdateEnd.coded_why:type_name -> quorate.Message
+	94,  // 538: quorate.cluster.v1.UpdateBegun.baseline:type_name -> quorate.cluster.v1.Baseline
+	430, // 539: quorate.cluster.v1.UpdateProved.coded_lacks:type_name -> quorate.Message
+	429, // 540: quorate.cluster.v1.NetworkPlanSet.plan:type_name -> quorate.netplan.v1.NetworkPlan
+	430, // 541: quorate.cluster.v1.UpdateRan.coded_fault:type_name -> quorate.Message
+	101, // 542: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	17,  // 543: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	183, // 544: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	430, // 545: quorate.cluster.v1.GroupAssign.coded_reason:type_name -> quorate.Message
+	182, // 546: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	179, // 547: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	430, // 548: quorate.cluster.v1.GroupSaveEnd.coded_reason:type_name -> quorate.Message
+	308, // 549: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	309, // 550: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	177, // 551: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	174, // 552: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	430, // 553: quorate.cluster.v1.CheckpointsEnd.coded_fault:type_name -> quorate.Message
+	175, // 554: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	313, // 555: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	421, // 556: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	325, // 557: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	315, // 558: quorate.cluster.v1.EstateSource.access:type_name -> quorate.cluster.v1.EstateAccess
+	422, // 559: quorate.cluster.v1.EstateSource.networks:type_name -> quorate.cluster.v1.EstateSource.NetworksEntry
+	423, // 560: quorate.cluster.v1.EstateSource.choices:type_name -> quorate.cluster.v1.EstateSource.ChoicesEntry
+	318, // 561: quorate.cluster.v1.EstateImport.items:type_name -> quorate.cluster.v1.EstateItem
+	430, // 562: quorate.cluster.v1.EstateImport.coded_reason:type_name -> quorate.Message
+	424, // 563: quorate.cluster.v1.EstateImport.stored_networks:type_name -> quorate.cluster.v1.EstateImport.StoredNetworksEntry
+	316, // 564: quorate.cluster.v1.EstateItem.choice:type_name -> quorate.cluster.v1.EstateChoice
+	319, // 565: quorate.cluster.v1.EstateItem.networks:type_name -> quorate.cluster.v1.EstateNetwork
+	430, // 566: quorate.cluster.v1.EstateItem.coded_fault:type_name -> quorate.Message
+	316, // 567: quorate.cluster.v1.EstateItem.stored_choice:type_name -> quorate.cluster.v1.EstateChoice
+	315, // 568: quorate.cluster.v1.EstateSourceSet.access:type_name -> quorate.cluster.v1.EstateAccess
+	425, // 569: quorate.cluster.v1.EstateChoose.networks:type_name -> quorate.cluster.v1.EstateChoose.NetworksEntry
+	426, // 570: quorate.cluster.v1.EstateChoose.choices:type_name -> quorate.cluster.v1.EstateChoose.ChoicesEntry
+	430, // 571: quorate.cluster.v1.EstateStep.coded_fault:type_name -> quorate.Message
+	430, // 572: quorate.cluster.v1.EstateEnd.coded_reason:type_name -> quorate.Message
+	427, // 573: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	430, // 574: quorate.cluster.v1.FillProgress.coded_fault:type_name -> quorate.Message
+	327, // 575: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	430, // 576: quorate.cluster.v1.GroupMove.coded_reason:type_name -> quorate.Message
+	118, // 577: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	430, // 578: quorate.cluster.v1.MigrationStart.coded_balance:type_name -> quorate.Message
+	117, // 579: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	430, // 580: quorate.cluster.v1.StorageMoveFail.coded_reason:type_name -> quorate.Message
+	430, // 581: quorate.cluster.v1.MigrationEnd.coded_reason:type_name -> quorate.Message
+	430, // 582: quorate.cluster.v1.MigrationCancel.coded_reason:type_name -> quorate.Message
+	430, // 583: quorate.cluster.v1.Note.coded_text:type_name -> quorate.Message
+	9,   // 584: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	345, // 585: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	128, // 586: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	428, // 587: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	350, // 588: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	12,  // 589: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	430, // 590: quorate.cluster.v1.DrainWaits.coded_why:type_name -> quorate.Message
+	430, // 591: quorate.cluster.v1.NodeReturned.coded_stay:type_name -> quorate.Message
+	430, // 592: quorate.cluster.v1.NodeHeld.coded_reason:type_name -> quorate.Message
+	365, // 593: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	21,  // 594: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	377, // 595: quorate.cluster.v1.ConsoleCertificate.acme:type_name -> quorate.cluster.v1.AcmeAccount
+	376, // 596: quorate.cluster.v1.ConsoleCertificateSet.certificate:type_name -> quorate.cluster.v1.ConsoleCertificate
+	121, // 597: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	142, // 598: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	144, // 599: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	150, // 600: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	119, // 601: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	120, // 602: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	160, // 603: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	32,  // 604: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	51,  // 605: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	54,  // 606: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	40,  // 607: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	42,  // 608: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	30,  // 609: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	64,  // 610: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	66,  // 611: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	78,  // 612: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	314, // 613: quorate.cluster.v1.State.EstateSourcesEntry.value:type_name -> quorate.cluster.v1.EstateSource
+	50,  // 614: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	430, // 615: quorate.cluster.v1.Backups.CodedFailedEntry.value:type_name -> quorate.Message
+	44,  // 616: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	107, // 617: quorate.cluster.v1.ChecksReport.MachinesEntry.value:type_name -> quorate.cluster.v1.MachineCheck
+	108, // 618: quorate.cluster.v1.ReplicaChecks.MachinesEntry.value:type_name -> quorate.cluster.v1.ReplicaCheck
+	126, // 619: quorate.cluster.v1.Node.UplinkSetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	126, // 620: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	126, // 621: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	147, // 622: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	316, // 623: quorate.cluster.v1.EstateSource.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	316, // 624: quorate.cluster.v1.EstateChoose.ChoicesEntry.value:type_name -> quorate.cluster.v1.EstateChoice
+	326, // 625: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	431, // 626: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	431, // 627: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	431, // 628: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	432, // 629: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	432, // 630: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	433, // 631: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	632, // [632:632] is the sub-list for method output_type
+	632, // [632:632] is the sub-list for method input_type
+	632, // [632:632] is the sub-list for extension type_name
+	626, // [626:632] is the sub-list for extension extendee
+	0,   // [0:626] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }

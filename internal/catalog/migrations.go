@@ -187,13 +187,15 @@ var (
 	MigrationNotConverging = phrase("migration-not-converging",
 		"the remaining memory has not shrunk for {time}; the VM changes {dirty} MiB/s, and {rate} MiB/s are copied; allow more "+
 			"bandwidth or a longer pause, or use quick-migrate")
-	SourceNotResumed        = phrase("source-not-resumed", "; the VM did not resume on the source within {abort_timeout}")
-	SwitchRefused           = phrase("switch-refused", "the switch was refused: {reason}")
-	NeitherNodeOwns         = phrase("neither-node-owns", "neither node owns the VM any more: {reason}")
-	DatabaseWasSilent       = phrase("database-was-silent", "the database did not answer for a while: {reason}")
-	TargetLostInSwitch      = phrase("target-lost-in-switch", "the connection to the target was lost during the switch")
-	TargetDidNotRun         = phrase("target-did-not-run", "the target did not run the VM within {run_timeout}")
-	TargetNetworkBlocked    = phrase("target-network-blocked", "the VM would have no network after {network_timeout}: {blocked}")
+	SourceNotResumed     = phrase("source-not-resumed", "; the VM did not resume on the source within {abort_timeout}")
+	SwitchRefused        = phrase("switch-refused", "the switch was refused: {reason}")
+	NeitherNodeOwns      = phrase("neither-node-owns", "neither node owns the VM any more: {reason}")
+	DatabaseWasSilent    = phrase("database-was-silent", "the database did not answer for a while: {reason}")
+	TargetLostInSwitch   = phrase("target-lost-in-switch", "the connection to the target was lost during the switch")
+	TargetDidNotRun      = phrase("target-did-not-run", "the target did not run the VM within {run_timeout}")
+	TargetNetworkBlocked = phrase("target-network-blocked", "the VM would have no network after {network_timeout}: {blocked}")
+	BridgeBlocksNewPort  = phrase("bridge-blocks-new-port",
+		"the bridge {bridge} uses STP, which blocks a new port for {delay}; see `bridge link show dev {port}`")
 	TargetQEMUExitedBecause = phrase("target-qemu-exited-because", "the QEMU process on the target exited: {reason}")
 	RunBeforeTransfer       = phrase("run-before-transfer", "the target was told to run the VM before the transfer was complete")
 	ResumedBeforeTransfer   = phrase("resumed-before-transfer", "the VM was resumed before the transfer was complete")

@@ -148,13 +148,14 @@ var (
 
 // Reasons and other parts of sentences about peers and replicas.
 var (
-	NounPeer         = phrase("noun-peer", "peer")
-	BelongsToPeer    = phrase("belongs-to-peer", "it belongs to the cluster {peer}")
-	NoLongerSent     = phrase("no-longer-sent", "it is no longer sent")
-	NounMachine      = phrase("noun-machine", "machine")
-	WithoutLoss      = phrase("without-loss", "without loss")
-	ByForce          = phrase("by-force", "by force, with {from}")
-	BelongsToPeerNow = phrase("belongs-to-peer-now",
+	NounPeer           = phrase("noun-peer", "peer")
+	BelongsToPeer      = phrase("belongs-to-peer", "it belongs to the cluster {peer}")
+	NoLongerSent       = phrase("no-longer-sent", "it is no longer sent")
+	NounMachine        = phrase("noun-machine", "machine")
+	WithoutLoss        = phrase("without-loss", "without loss")
+	ByForce            = phrase("by-force", "by force, with {from}")
+	RestorePointOfTime = phrase("restore-point-of-time", "the restore point of {taken}")
+	BelongsToPeerNow   = phrase("belongs-to-peer-now",
 		"it belongs to the cluster {peer} now: bring it here with `{action}`",
 		"replica failover {vm:sh}")
 	BeingHandedOver     = phrase("being-handed-over", "it is being handed over to the cluster {peer}")

@@ -185,7 +185,7 @@ type Renderer struct {
 	Translation func(code string, p Part) (Template, bool)
 	// Word translates a value of TypeWord, and the separator of a list.
 	Word func(string) string
-	// Text translates a value of TypeText, which may be a sentence of an older version.
+	// Text translates a value of TypeText, which may be a fixed reason.
 	Text func(string) string
 	// Flag returns what the user sets instead of a flag, which is given without its dashes.
 	Flag func(name string) string

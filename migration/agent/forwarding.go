@@ -7,16 +7,17 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // forwardingPoll is the interval at which a target checks its bridges.
 const forwardingPoll = 250 * time.Millisecond
 
 // awaitForwarding waits until the bridges forward the frames of a process. If it must wait, it calls blocked once.
-func awaitForwarding(ctx context.Context, q QEMU, blocked func(reason string)) error {
+func awaitForwarding(ctx context.Context, q QEMU, blocked func(reason message.Text)) error {
 	for first := true; ; first = false {
 		reason, err := q.BlockedNetwork()
-		if reason == "" || err != nil {
+		if reason.IsZero() || err != nil {
 			return err
 		}
 		if first {

@@ -116,8 +116,9 @@ func sayReady(c migration.Carriage) *migrationpb.ToSource {
 }
 
 // sayWaiting returns the message that reports to the source why the target is not ready yet.
-func sayWaiting(reason string) *migrationpb.ToSource {
-	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Waiting{Waiting: &migrationpb.Waiting{Reason: reason}}}
+func sayWaiting(reason message.Text) *migrationpb.ToSource {
+	waiting := &migrationpb.Waiting{Reason: reason.String(), CodedReason: messagepb.Of(reason)}
+	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Waiting{Waiting: waiting}}
 }
 
 func carriageOut(c migration.Carriage) *migrationpb.Carriage {

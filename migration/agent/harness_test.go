@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"quorate/host/qemu/qmp"
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/migration/migrationpb"
@@ -55,9 +56,9 @@ type targetQEMU struct {
 	blocked *atomic.Bool
 }
 
-func (q *targetQEMU) BlockedNetwork() (string, error) {
+func (q *targetQEMU) BlockedNetwork() (message.Text, error) {
 	if q.blocked.Load() {
-		return "br0 is listening", nil
+		return message.Plain("br0 is listening"), nil
 	}
 	return q.Machine.BlockedNetwork()
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"quorate/internal/message"
 	"quorate/migration"
 	"quorate/migration/migrationpb"
 )
@@ -14,7 +15,7 @@ import (
 // onBridgeWithSTP is a process on a bridge with the default forward delay.
 type onBridgeWithSTP struct{ QEMU }
 
-func (onBridgeWithSTP) BlockedNetwork() (string, error)         { return "", nil }
+func (onBridgeWithSTP) BlockedNetwork() (message.Text, error)   { return message.Text{}, nil }
 func (onBridgeWithSTP) ForwardingDelay() (time.Duration, error) { return 30 * time.Second, nil }
 
 func TestSourceWaitsForSTPOnlyIfTargetDoesNot(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"quorate/host/qemu/qmp"
+	"quorate/internal/message"
 	"quorate/migration"
 )
 
@@ -28,8 +29,8 @@ type QEMU interface {
 	AwaitRelay(ctx context.Context) error
 	// TakeTPM makes this process's TPM state the one for the VM's next start. It precedes the first run after a migration.
 	TakeTPM(ctx context.Context) error
-	// BlockedNetwork describes a bridge that drops the frames of a NIC now, or returns "".
-	BlockedNetwork() (string, error)
+	// BlockedNetwork describes a bridge that drops the frames of a NIC now, or returns an empty text.
+	BlockedNetwork() (message.Text, error)
 	// ForwardingDelay returns for how long the bridges drop the frames of a new port.
 	ForwardingDelay() (time.Duration, error)
 }

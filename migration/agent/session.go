@@ -209,7 +209,7 @@ func (t *session) prepare(ctx context.Context) {
 		err = q.AwaitRelay(ctx)
 	}
 	if err == nil {
-		err = awaitForwarding(ctx, q, func(reason string) { t.tell(migration.NetworkBlocked{Reason: reason}) })
+		err = awaitForwarding(ctx, q, func(reason message.Text) { t.tell(migration.NetworkBlocked{Reason: reason}) })
 	}
 	if err != nil {
 		reasonText := message.OfError(err)

@@ -165,7 +165,7 @@ func inputFromTarget(m *migrationpb.ToSource) migration.SourceInput {
 		}
 		return migration.TargetReady{Carriage: c}
 	case *migrationpb.ToSource_Waiting:
-		return migration.TargetWaiting{Reason: b.Waiting.GetReason()}
+		return migration.TargetWaiting{Reason: b.Waiting.GetCodedReason().Text(b.Waiting.GetReason())}
 	case *migrationpb.ToSource_Loaded:
 		return migration.TargetLoaded{}
 	case *migrationpb.ToSource_Running:

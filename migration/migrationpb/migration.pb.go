@@ -815,6 +815,7 @@ func (x *Ready) GetForwarding() bool {
 type Waiting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	CodedReason   *messagepb.Message     `protobuf:"bytes,3001,opt,name=coded_reason,json=codedReason,proto3" json:"coded_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -854,6 +855,13 @@ func (x *Waiting) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *Waiting) GetCodedReason() *messagepb.Message {
+	if x != nil {
+		return x.CodedReason
+	}
+	return nil
 }
 
 type Probed struct {
@@ -1144,9 +1152,10 @@ const file_migration_migrationpb_migration_proto_rawDesc = "" +
 	"\bcarriage\x18\x01 \x01(\v2\x1e.quorate.migration.v1.CarriageR\bcarriage\x12\x1e\n" +
 	"\n" +
 	"forwarding\x18\x02 \x01(\bR\n" +
-	"forwarding\"!\n" +
+	"forwarding\"W\n" +
 	"\aWaiting\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x1c\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x124\n" +
+	"\fcoded_reason\x18\xb9\x17 \x01(\v2\x10.quorate.MessageR\vcodedReason\"\x1c\n" +
 	"\x06Probed\x12\x12\n" +
 	"\x04idle\x18\x01 \x01(\x01R\x04idle\"\b\n" +
 	"\x06Loaded\"\t\n" +
@@ -1209,12 +1218,13 @@ var file_migration_migrationpb_migration_proto_depIdxs = []int32{
 	12, // 14: quorate.migration.v1.ToSource.probed:type_name -> quorate.migration.v1.Probed
 	11, // 15: quorate.migration.v1.ToSource.waiting:type_name -> quorate.migration.v1.Waiting
 	2,  // 16: quorate.migration.v1.Ready.carriage:type_name -> quorate.migration.v1.Carriage
-	18, // 17: quorate.migration.v1.Failed.coded_reason:type_name -> quorate.Message
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	18, // 17: quorate.migration.v1.Waiting.coded_reason:type_name -> quorate.Message
+	18, // 18: quorate.migration.v1.Failed.coded_reason:type_name -> quorate.Message
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_migration_migrationpb_migration_proto_init() }

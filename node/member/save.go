@@ -42,7 +42,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 	if cluster.ClosedVolume(s, g) != "" {
 		return nil // the start is refused because of the volume, not the nodes
 	}
-	var why []string
+	var why []message.Text
 	candidates := cluster.Candidates(s)
 	cluster.Wish(s, g, candidates, time.Now())
 	for id := g.Owner; ; {
@@ -50,24 +50,25 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		if err != nil {
 			bad = []string{fmt.Sprintf("%s does not report its properties: %v", cluster.NodeName(s, id), err)}
 		}
-		if barred := cluster.Barred(s, g, id).String(); barred != "" {
-			bad = append(bad, fmt.Sprintf("it must not run on %s: %s", cluster.NodeName(s, id), barred))
+		reasons := message.Plains(bad)
+		if barred := cluster.Barred(s, g, id); !barred.IsZero() {
+			reasons = append(reasons, catalog.BarredFromNode.With(cluster.NodeName(s, id), barred))
 		}
 		switch {
-		case len(bad) > 0:
+		case len(reasons) > 0:
 		case id == g.Owner:
 			return nil
 		default:
 			return m.MoveOff(ctx, name, id)
 		}
-		why = append(why, bad...)
+		why = append(why, reasons...)
 		i := slices.IndexFunc(candidates, func(c resources.Candidate) bool { return c.ID == id })
 		if i >= 0 {
-			candidates[i].SetUnfit(message.Plain(strings.Join(bad, "; ")))
+			candidates[i].SetUnfit(message.Join(reasons, "; "))
 		}
 		p := resources.Place(cluster.NeedOf(g), candidates)
 		if id = p.Node; id == 0 {
-			return rpcerr.Refused(catalog.NoNodeRestoresState.Err(name, message.ListOf(why, "; ")))
+			return rpcerr.Refused(catalog.NoNodeRestoresState.Err(name, message.Join(why, "; ")))
 		}
 	}
 }

@@ -83,7 +83,8 @@ func (h *Sites) ReplicaFailover(
 		return withRPCCode(err)
 	}
 	if point.ID != "" {
-		done.Point, take.From = pointInfo(point), "the restore point of "+point.Time.UTC().Format("2006-01-02 15:04:05 MST")
+		done.Point = pointInfo(point)
+		take.From, take.CodedFrom = messagepb.Split(catalog.RestorePointOfTime.With(point.Time.UTC().Format("2006-01-02 15:04:05 MST")))
 	}
 	// From here on, the failover completes even if the caller disconnects.
 	if err := f.takeOver(context.WithoutCancel(ctx), take); err != nil {

@@ -3,11 +3,12 @@ package vm
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"quorate/host/network/netbridge"
+	"quorate/internal/catalog"
+	"quorate/internal/message"
 )
 
 // Intervals at which AnnounceWhenForwarding polls the bridges: while one uses STP, and otherwise or after an
@@ -26,16 +27,15 @@ func (m *Machine) tapNames() (names []string) {
 	return names
 }
 
-// BlockedNetwork describes a bridge whose STP blocks one of the VM's NICs now, or returns "" if there is none.
-func (m *Machine) BlockedNetwork() (string, error) {
+// BlockedNetwork describes a bridge whose STP blocks one of the VM's NICs now, or returns an empty text.
+func (m *Machine) BlockedNetwork() (message.Text, error) {
 	tree, err := netbridge.ReadSpanningTree()
 	for _, name := range m.tapNames() {
 		if port, ok := tree.Ports[name]; ok && !port.Forwarding {
-			return fmt.Sprintf("the bridge %s uses STP, which blocks a new port for %v; see `bridge link show dev %s`",
-				port.Bridge, tree.Delays[port.Bridge], name), nil
+			return catalog.BridgeBlocksNewPort.With(port.Bridge, tree.Delays[port.Bridge], name), nil
 		}
 	}
-	return "", err
+	return message.Text{}, err
 }
 
 // ForwardingDelay returns the longest time for which a bridge of the VM's NICs blocks a new port; 0 without STP.

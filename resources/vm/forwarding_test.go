@@ -69,7 +69,7 @@ func TestVMIsAnnouncedWhenSTPForwards(t *testing.T) {
 	h := hostWithSTP(t)
 	target := startOnBridge(t, "target", h.StartIncoming)
 	m := startOnBridge(t, "started", h.Start)
-	if why, err := m.BlockedNetwork(); err != nil || !strings.Contains(why, "br0") {
+	if why, err := m.BlockedNetwork(); err != nil || !strings.Contains(why.String(), "br0") {
 		t.Errorf("BlockedNetwork after the start = %q, %v; want br0", why, err)
 	}
 	if delay, err := m.ForwardingDelay(); err != nil || delay != 4*time.Second {
@@ -85,7 +85,7 @@ func TestVMIsAnnouncedWhenSTPForwards(t *testing.T) {
 			cancel()
 		}
 	})
-	if why, err := m.BlockedNetwork(); !learned(t, m) || why != "" || err != nil {
+	if why, err := m.BlockedNetwork(); !learned(t, m) || !why.IsZero() || err != nil {
 		t.Errorf("learned = %v, BlockedNetwork = %q, %v; want the VM announced on a forwarding port", learned(t, m), why, err)
 	}
 	if learned(t, target) {

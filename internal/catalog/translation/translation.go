@@ -2,7 +2,7 @@
 //
 // In a file, "sentences" has a template (message.Template) for each code, and for CODE#means and CODE#remedy. It needs no types, and may
 // have its placeholders in any order. "words" has the values of the type word, the separators of lists, and the fixed
-// reasons of packages csv and quorum.
+// reasons that programs compare, such as those of packages csv and quorum.
 package translation
 
 import (

@@ -7,15 +7,16 @@ import (
 	"quorate/internal/message"
 )
 
-// Renderer returns what renders the cluster's messages in a language.
+// Renderer returns what renders the cluster's messages in a language. A text without a code stays English, unless it is one of the
+// fixed reasons among the language's words.
 func Renderer(lang string) message.Renderer {
 	r := sentences.Renderer(lang)
-	if lang == "ru" {
+	if word := r.Word; word != nil {
 		r.Text = func(text string) string {
-			if fixed := r.Word(text); fixed != text && strings.Contains(text, " ") { // one word alone may be a name
-				return fixed
+			if !strings.Contains(text, " ") { // one word alone may be a name
+				return text
 			}
-			return olderRussian(text)
+			return word(text)
 		}
 	}
 	return r

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/message"
+	"quorate/internal/message/messagepb"
 	"quorate/resources"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -253,8 +253,8 @@ func prepareResource(a kit.Request, in kit.Input) (kit.Plan, error) {
 		Title: a.T("Save the resource %s?", r.Name), Command: line.And(flags), AsRoot: asRoot,
 		Run: kit.Reporting(kit.Service.ResourceSet, r, func(res *apipb.ResourceSetResponse) kit.Outcome {
 			end := kit.Outcome{Text: i18n.Say("The resource %s was saved.", r.Name)}
-			for _, note := range res.Notes {
-				end.Facts = append(end.Facts, kit.Fact{Name: a.T("Warning"), Text: a.ReportedText(message.Plain(note))})
+			for _, note := range messagepb.Texts(res.CodedNotes, res.Notes) {
+				end.Facts = append(end.Facts, kit.Fact{Name: a.T("Warning"), Text: a.ReportedText(note)})
 			}
 			return end
 		}),

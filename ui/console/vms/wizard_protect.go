@@ -30,7 +30,7 @@ func protect(ctx context.Context, api kit.Service, r *apipb.VmAddRequest, start 
 		return kit.Outcome{}, i18n.Fault("%s is highly available, but does not start: %s", name, err)
 	}
 	if started.Msg.Warning != "" {
-		return vmstart.LeftOff(name, started.Msg.Warning, r.Place), nil
+		return vmstart.LeftOff(name, started.Msg.CodedWarning.Text(started.Msg.Warning), r.Place), nil
 	}
 	out.Text = i18n.Say("%s runs on %s.", name, started.Msg.Group.GetOwner())
 	return out, nil

@@ -64,9 +64,9 @@ func ConfirmStartPath(name string, place *apipb.StartPlace) string {
 }
 
 // LeftOff is the outcome of a job whose VM was not started for lack of capacity.
-func LeftOff(name, overcommit string, place *apipb.StartPlace) kit.Outcome {
+func LeftOff(name string, overcommit message.Text, place *apipb.StartPlace) kit.Outcome {
 	return kit.Outcome{
-		Text: i18n.Say("%s is ready, but was not started for lack of capacity: %s.", name, i18n.Reported(message.Plain(overcommit))), Made: name,
+		Text: i18n.Say("%s is ready, but was not started for lack of capacity: %s.", name, i18n.Reported(overcommit)), Made: name,
 		Next: []kit.Link{{Path: ConfirmStartPath(name, place), Text: i18n.Say("Start it anyway").Text}},
 	}
 }
