@@ -6,6 +6,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
+	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent/fill"
 	"quorate/node/provision"
@@ -51,7 +52,7 @@ func (r reading) followCopy(
 	if result.NotStarted != nil {
 		return catalog.RestoredButNotStarted.Err(to.Name, provision.Message(result.NotStarted))
 	}
-	to.Overcommit = node.Overcommit
+	to.Overcommit, to.CodedOvercommit = messagepb.Split(node.Overcommit)
 	to.Started = node.Started()
 	if how.NoWait || !to.Started {
 		return nil

@@ -62,7 +62,7 @@ func Run(ctx context.Context, m *member.Member, r *apipb.VmImportRequest, meter 
 	case !request.Start:
 		return res, nil
 	}
-	res.Warning = node.Overcommit
+	res.Warning, res.CodedWarning = messagepb.Split(node.Overcommit)
 	res.Started = node.Started()
 	if r.Start.NoWait {
 		return res, nil

@@ -11,6 +11,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/message"
 	"quorate/node/agent"
 	"quorate/node/claim"
 	"quorate/node/member"
@@ -32,7 +33,7 @@ type Node struct {
 	// BeforeStart may be nil.
 	BeforeStart func()
 	// Overcommit is set by Start: the warning that the VM does not fit on its node.
-	Overcommit string
+	Overcommit message.Text
 }
 
 var _ provision.Node = (*Node)(nil)
@@ -91,12 +92,12 @@ func (n *Node) Start(ctx context.Context, name string) error {
 	if n.Key != "" {
 		_ = Unlock(ctx, n.Member, name, n.Key) // it may have started on another node; its status names the remedy if this fails
 	}
-	n.Overcommit = started.Warning
+	n.Overcommit = started.CodedWarning.Text(started.Warning)
 	return nil
 }
 
 // Started reports whether a Start that has succeeded has started the VM. It has not if the caller wanted only a start that fits.
-func (n *Node) Started() bool { return n.Overcommit == "" || !n.Place.GetIfFits() }
+func (n *Node) Started() bool { return n.Overcommit.IsZero() || !n.Place.GetIfFits() }
 
 // VolumeFor returns the named volume, or the only one if the name is empty. This node must have direct access to it.
 func VolumeFor(m *member.Member, named string) (volume string, err error) {

@@ -177,7 +177,7 @@ func prepareRestore(a kit.Request, in kit.Input) (kit.Plan, error) {
 	p.Run = func(ctx context.Context, api kit.Service, tell func(i18n.Phrase)) (kit.Outcome, error) {
 		to, err := restore(ctx, api, request(), tell)
 		if to.GetOvercommit() != "" {
-			return vmstart.LeftOff(to.Name, message.Plain(to.Overcommit), vmstart.Place(in)), err
+			return vmstart.LeftOff(to.Name, to.CodedOvercommit.Text(to.Overcommit), vmstart.Place(in)), err
 		}
 		return restored(to), err
 	}

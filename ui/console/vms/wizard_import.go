@@ -77,7 +77,7 @@ var importMachine = kit.Wizard{
 				if err != nil {
 					return kit.Outcome{}, err
 				} else if res.Warning != "" {
-					return vmstart.LeftOff(res.Name, message.Plain(res.Warning), r.Place), nil
+					return vmstart.LeftOff(res.Name, res.CodedWarning.Text(res.Warning), r.Place), nil
 				} else if res.Started {
 					return kit.Outcome{Text: i18n.Say("%s runs, and its disks are being copied.", res.Name), Made: res.Name, ShowsPage: true}, nil
 				}
