@@ -27,7 +27,8 @@ var growVolume = kit.Wizard{
 	Back: kit.BackToNamed("/volume"), Fields: kit.Carrying("name"),
 	Prepare: onVolume(func(a kit.Request, _ kit.Input, v *apipb.VolumeInfo) (kit.Plan, error) {
 		return kit.Plan{
-			Title: a.T("Grow %s?", v.Name), Facts: []kit.Fact{{Name: a.T("Disk"), Text: v.Disk}, {Name: a.T("Size"), Text: message.SizeText(v.Size)}},
+			Title:   a.T("Grow %s?", v.Name),
+			Facts:   []kit.Fact{{Name: a.T("Disk"), Text: v.Disk}, {Name: a.T("Size"), Text: message.SizeText(v.Size)}},
 			Command: kit.Clusterctl("csv grow", v.Name),
 			Run: kit.Reporting(kit.Service.CsvGrow, &apipb.CsvGrowRequest{Volume: v.Name}, func(res *apipb.CsvGrowResponse) kit.Outcome {
 				end := kit.Outcome{Text: i18n.Say("%s has grown from %s to %s.", v.Name, message.SizeText(res.From), message.SizeText(res.To))}
