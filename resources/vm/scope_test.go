@@ -26,7 +26,7 @@ func systemdAt(t *testing.T) (scope.Manager, *net.UnixListener) {
 		t.Fatal(err)
 	}
 	own, _, _ := strings.Cut(string(groups), "\n")
-	m := scope.Manager{Socket: filepath.Join(t.TempDir(), "private"), Daemon: own}
+	m := scope.Manager{Socket: filepath.Join(t.TempDir(), "private"), Daemon: strings.SplitN(own, ":", 3)[2]}
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: m.Socket})
 	if err != nil {
 		t.Fatal(err)
