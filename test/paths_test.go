@@ -31,9 +31,9 @@ var followsLinks = []string{
 // opensOwnPaths lists the files and functions that may call those, by the reason why no user can shape their paths.
 var opensOwnPaths = map[string][]string{
 	"files of the kernel": {
-		"node/agent/meter/meter.go", "resources/filesystem/letgo.go", "resources/filesystem/loop.go:loop",
+		"resources/filesystem/letgo.go", "resources/filesystem/loop.go:loop",
 		"resources/filesystem/loop.go:attribute", "resources/filesystem/loop.go:open", "resources/share/share.go:checkRunning",
-		"resources/vm/scope/scope.go", "resources/vm/nic.go:openVhost", "resources/vm/process/process.go",
+		"resources/vm/nic.go:openVhost",
 		"resources/vm/process/freeze.go", "resources/vm/process/standing.go", "resources/vm/process/threads.go", "resources/vm/tap/tap.go",
 	},
 	"files of the node's packages and configuration": {
