@@ -38,7 +38,8 @@ func (c *machineCheck) elsewhere(m *machine) *machine {
 
 // runs is called when a process starts or resumes.
 func (c *machineCheck) runs(m *machine) {
-	if d := m.n.noded; d != nil && !d.p.awake() || d == nil && !m.isRole() { // see executes
+	// A process that a node resumes as it wakes is judged when noded has had its turn, and does not hold it. See executes.
+	if d := m.n.noded; d != nil && !d.p.awake() || !m.isRole() && (d == nil || d.holding) {
 		if !slices.Contains(c.waking, m) {
 			c.waking = append(c.waking, m)
 		}
