@@ -60,7 +60,7 @@ func TestHeldViewDelaysNoCommitAndNoLease(t *testing.T) {
 			for _, n := range b.Nodes[:size] {
 				m, err := n.clusterd.Joined()
 				b.must(nil, err)
-				lease = cluster.TimingsOf(m.DB.Clone(), m.Profile).Long.Lease
+				lease = cluster.TimingsOf(m.DB.Clone(), m.Agent.Profile).Long.Lease
 				begun.Add(1)
 				views.Go(func() {
 					m.DB.View(func(*pb.State) {
