@@ -107,8 +107,8 @@ func applyMerge(cp *pb.Checkpoints, gone *pb.Checkpoint) {
 
 // prune removes the deleted checkpoints that have no children.
 func prune(cp *pb.Checkpoints) {
-	for i := len(cp.List) - 1; i >= 0; i-- { // a child is younger than its parent
-		if c := cp.List[i]; c.Deleted && len(layersAbove(cp, c.Id)) == 0 {
+	for i, c := range slices.Backward(cp.List) { // a child is younger than its parent
+		if c.Deleted && len(layersAbove(cp, c.Id)) == 0 {
 			cp.List = slices.Delete(cp.List, i, i+1)
 		}
 	}

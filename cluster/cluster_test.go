@@ -239,7 +239,8 @@ func randomCommand(r *rand.Rand) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: n(), Epoch: n()}}}
 	case 16:
 		return []*pb.Command{
-			storageStart("Volume2"), storageStart("Volume1"), storageBegin(n()), storageSwitch(n(), n()), StorageFailed("sql", n(), message.Plain("x")),
+			storageStart("Volume2"), storageStart("Volume1"), storageBegin(n()), storageSwitch(n(), n()),
+			StorageFailed("sql", n(), message.Plain("x")),
 			StorageEnded("sql", n()),
 		}[r.IntN(6)]
 	case 8:
@@ -290,7 +291,7 @@ func randomVolumeCommand(r *rand.Rand, n func() uint64) *pb.Command {
 		{Kind: &pb.Command_VolumeRemoved{VolumeRemoved: &pb.VolumeRemoved{Name: "Volume1", CloseEpoch: n()}}},
 		{
 			Kind: &pb.Command_VolumeReport{
-				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: n(), NodeEpoch: n(), Size: 100 << 20, Free: proto.Int64(int64(n()) << 23)},
+				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: n(), NodeEpoch: n(), Size: 100 << 20, Free: new(int64(n()) << 23)},
 			},
 		},
 		{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: &pb.VolumeUnmap{Name: "Volume1", Disk: "v", Rate: int64(n()) << 19}}},

@@ -125,9 +125,9 @@ func TestEverySettingOfAMachineHasItsFormat(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	for _, typ := range []reflect.Type{reflect.TypeFor[vm.Settings](), reflect.TypeFor[vm.Disk](), reflect.TypeFor[vm.Network]()} {
-		for i := range typ.NumField() {
-			name := typ.Name() + "." + typ.Field(i).Name
-			since, declared := resources.SinceOf(typ.Field(i))
+		for field := range typ.Fields() {
+			name := typ.Name() + "." + field.Name
+			since, declared := resources.SinceOf(field)
 			at := slices.IndexFunc(lines, func(line string) bool { return strings.HasSuffix(line, " "+name) })
 			switch {
 			case at >= 0 && declared && lines[at] != fmt.Sprint(since, " ", name):

@@ -68,7 +68,7 @@ func (p *play) resource(word []string) *pb.Command {
 		field, value, _ := strings.Cut(w, "=")
 		switch field {
 		case "needs":
-			for _, any := range strings.Split(value, ",") {
+			for any := range strings.SplitSeq(value, ",") {
 				r.Needs = append(r.Needs, &pb.AnyOf{Resources: strings.Split(any, "|")})
 			}
 		case "restarts":

@@ -152,8 +152,8 @@ func TestMigrationSettingsAreChecked(t *testing.T) {
 	for want, set := range map[string]*pb.MigrationSettings{
 		"at most 16":                {Out: 17},
 		"too many":                  {Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}},
-		"not a compression setting": {Options: &pb.MigrationOptions{Compression: proto.String("some")}},
-		"not an action":             {Options: &pb.MigrationOptions{Remedies: proto.String("shoot")}},
+		"not a compression setting": {Options: &pb.MigrationOptions{Compression: new("some")}},
+		"not an action":             {Options: &pb.MigrationOptions{Remedies: new("shoot")}},
 		"less than the":             {Options: &pb.MigrationOptions{Bandwidth: proto.Uint64(2), MaxBandwidth: proto.Uint64(1)}},
 		"can be at most":            {Options: &pb.MigrationOptions{Bandwidth: proto.Uint64(1 << 50)}},
 	} {

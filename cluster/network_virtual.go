@@ -36,7 +36,7 @@ func checkNetworkName(s *pb.State, name string) error {
 	if FormatOf(s) >= formatNames {
 		return CheckLabel(s, catalog.NounVirtualNetwork.With(), name)
 	}
-	for _, word := range strings.Split(name, " ") {
+	for word := range strings.SplitSeq(name, " ") {
 		if err := CheckName(catalog.NounVirtualNetwork.With(), word); err != nil || len(name) > maxName {
 			return catalog.VirtualNetworkNameInvalid.Err(maxName, name)
 		}

@@ -235,7 +235,8 @@ func TestVirtualNetworkHasVLANs(t *testing.T) {
 		t.Errorf("newest event = %q, want it to report the change from VLAN 42 to VLAN 42 with trunk 10-11", last.Text)
 	}
 	unfiltered := &pb.Bridges{Bridges: []*pb.Bridge{{Name: "br0", Up: true, NoVlanFiltering: true}}}
-	if there, why := NetworkAt(d.State(), d.State().Nodes[1], unfiltered, "DMZ"); there || !strings.Contains(why.String(), "vlan_filtering 1") {
+	if there, why := NetworkAt(d.State(), d.State().Nodes[1], unfiltered, "DMZ"); there ||
+		!strings.Contains(why.String(), "vlan_filtering 1") {
 		t.Errorf("NetworkAt on a bridge without VLAN filtering = %v, %q, want false and a remedy with \"vlan_filtering 1\"", there, why)
 	}
 	d.must(with(vnet("DMZ", "", nil), proto.Uint32(0), &pb.VlanList{}))

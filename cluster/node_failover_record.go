@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 import pb "quorate/cluster/clusterpb"
 
 // The record of a failover is derived from its commands. It has the duration of each part, from the
@@ -31,8 +33,8 @@ func stamp(c *pb.Command) *pb.Stamp { return &pb.Stamp{AtMs: c.AtMs, By: c.By} }
 
 // recordOf returns the record of the current loss of a node, or nil.
 func (d *Database) recordOf(n *pb.Node) *pb.FailoverRecord {
-	for i := len(d.s.Failovers) - 1; i >= 0; i-- {
-		if r := d.s.Failovers[i]; r.Node == n.GetId() && r.Epoch == n.GetFence().GetEpoch() {
+	for _, r := range slices.Backward(d.s.Failovers) {
+		if r.Node == n.GetId() && r.Epoch == n.GetFence().GetEpoch() {
 			return r
 		}
 	}

@@ -64,7 +64,7 @@ func ParseBalanceHours(words string) ([]*pb.BalanceHours, error) {
 		return nil, nil
 	}
 	var out []*pb.BalanceHours
-	for _, word := range strings.Split(words, ",") {
+	for word := range strings.SplitSeq(words, ",") {
 		from, until, is := strings.Cut(strings.TrimSpace(word), "-")
 		a, err := strconv.ParseUint(from, 10, 8)
 		b, err2 := strconv.ParseUint(until, 10, 8)

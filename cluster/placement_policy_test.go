@@ -66,7 +66,7 @@ func TestFailbackIsOpenWithinItsHours(t *testing.T) {
 // TestNotesDescribeConstraints checks the result of Notes as a VM's situation changes.
 func TestNotesDescribeConstraints(t *testing.T) {
 	p := newPlay(t)
-	for _, line := range strings.Split(`cluster s1=8192 s2=8192 s3=8192 at 21:00
+	for line := range strings.SplitSeq(`cluster s1=8192 s2=8192 s3=8192 at 21:00
 vm a 512 s2
 vm b 512 s1
 policy a failback=22-6 failovers=2/1h

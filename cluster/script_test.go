@@ -34,7 +34,7 @@ func TestPolicies(t *testing.T) {
 			}
 			script, want, _ := strings.Cut(string(text), "----\n")
 			p := newPlay(t)
-			for _, line := range strings.Split(script, "\n") {
+			for line := range strings.SplitSeq(script, "\n") {
 				if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 					p.line(line)
 				}
@@ -532,7 +532,7 @@ func (p *play) watch(text string) *pb.Watch {
 	}
 	part := append(strings.Split(text, "/"), "", "", "")
 	w := &pb.Watch{Act: map[string]pb.WatchAct{"reset": pb.WatchAct_WATCH_ACT_RESET, "move": pb.WatchAct_WATCH_ACT_MOVE}[part[1]]}
-	for _, what := range strings.Split(part[0], ",") {
+	for what := range strings.SplitSeq(part[0], ",") {
 		service, is := strings.CutPrefix(what, "service:")
 		w.Agent = w.Agent || what == "agent"
 		w.Disk = w.Disk || what == "disk"

@@ -61,7 +61,8 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 		t.Errorf("CannotRun for the running VM on s2 = %q, want \"s2 lacks ssbd\"", got)
 	}
 	runs.Owner = 1
-	if got := message.Strings(Notes(s, runs, time.Time{})); len(got) != 1 || !strings.Contains(got[0], "s2 lacks ssbd: it cannot move there until") {
+	if got := message.Strings(Notes(s, runs, time.Time{})); len(got) != 1 ||
+		!strings.Contains(got[0], "s2 lacks ssbd: it cannot move there until") {
 		t.Errorf("Notes = %q, want one note that the VM cannot move to s2, which lacks ssbd", got)
 	}
 	// Replicas of an earlier version apply the same commands, but check fewer CPU models.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -35,9 +36,7 @@ func (d *Database) diskAdd(c *pb.Command, k *pb.DiskAdd) *pb.Result {
 	if have.NodeUrls == nil {
 		have.NodeUrls = map[uint64]string{}
 	}
-	for id, url := range n.NodeUrls {
-		have.NodeUrls[id] = url
-	}
+	maps.Copy(have.NodeUrls, n.NodeUrls)
 	return ok()
 }
 
@@ -55,10 +54,8 @@ func freeDiskName(s *pb.State) string {
 }
 
 func (d *Database) portalAdd(c *pb.Command, k *pb.PortalAdd) *pb.Result {
-	for _, p := range d.s.Portals {
-		if p == k.Portal {
-			return ok()
-		}
+	if slices.Contains(d.s.Portals, k.Portal) {
+		return ok()
 	}
 	d.s.Portals = append(d.s.Portals, k.Portal)
 	d.findNetworks(c)

@@ -33,7 +33,7 @@ func ParseRemedies(s string) ([]Remedy, error) {
 		return DefaultRemedies(), nil
 	}
 	var out []Remedy
-	for _, w := range strings.Split(s, ",") {
+	for w := range strings.SplitSeq(s, ",") {
 		switch r := Remedy(strings.TrimSpace(w)); r {
 		case RemedyWait, RemedyPause, RemedyBandwidth, RemedyThrottle:
 			out = append(out, r)

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 )
 
@@ -130,9 +131,7 @@ func (a *Assignment) ensureMinVoters(e Electorate, here []uint64) {
 	}
 	was, why := slices.Clone(a.Voters), a.Why
 	a.Why = map[uint64]Reason{}
-	for id, r := range why {
-		a.Why[id] = r
-	}
+	maps.Copy(a.Why, why)
 	add := func(id uint64, why Reason) {
 		if len(a.Voters) < minWithWitness && !slices.Contains(a.Voters, id) {
 			a.addVoter(id, why)

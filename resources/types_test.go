@@ -51,7 +51,7 @@ func TestSettingsAreChecked(t *testing.T) {
 		{"disco", "", "there is no resource type \"disco\"; available: "},
 	} {
 		set := map[string]string{}
-		for _, kv := range strings.Fields(c.settings) {
+		for kv := range strings.FieldsSeq(c.settings) {
 			k, v, _ := strings.Cut(kv, "=")
 			set[k] = v
 		}

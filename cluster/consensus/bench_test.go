@@ -102,12 +102,10 @@ func startVoter(b *testing.B, id uint64, path string, l net.Listener, addrs map[
 	})
 	go serveVoters(l, tr)
 	tr.SetPeers(addrs)
-	rep, err := Start(Options{VoterConfig: VoterConfig{
-		CoreConfig: CoreConfig{
-			ID: id, Log: log, State: state, Machine: &last{}, Logger: quiet{}, Send: func(ms []*raftpb.Message) { tr.Send(ms, 0) },
-		},
+	rep, err := Start(Options{
+		ID: id, Log: log, State: state, Machine: &last{}, Logger: quiet{}, Send: func(ms []*raftpb.Message) { tr.Send(ms, 0) },
 		TickEvery: 150 * time.Millisecond,
-	}})
+	})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -71,7 +71,7 @@ func hear(t *testing.T, c *Core, m *raftpb.Message) {
 // acknowledge says that a follower has everything up to an index.
 func acknowledge(t *testing.T, c *Core, from, index uint64) {
 	t.Helper()
-	hear(t, c, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(from), Term: proto.Uint64(2), Index: proto.Uint64(index)})
+	hear(t, c, &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: new(from), Term: proto.Uint64(2), Index: new(index)})
 }
 
 // TestInflightEntriesFitOneRecord checks that the entries in flight to a returning follower, and a

@@ -212,7 +212,7 @@ func (c *Core) Propose(commands ...[]byte) error {
 	for i, data := range commands {
 		entries[i] = &raftpb.Entry{Data: data}
 	}
-	return c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(c.cfg.ID), Entries: entries})
+	return c.rn.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(c.cfg.ID), Entries: entries})
 }
 
 // ProposeConf proposes a configuration change that was decided in the given term, and is valid only in that
@@ -542,7 +542,7 @@ func (c *Core) snapshot() (*raftpb.Snapshot, error) {
 		return nil, err
 	}
 	return &raftpb.Snapshot{Data: data, Metadata: &raftpb.SnapshotMetadata{
-		Index: proto.Uint64(c.applied), Term: proto.Uint64(term), ConfState: c.conf,
+		Index: new(c.applied), Term: new(term), ConfState: c.conf,
 	}}, nil
 }
 

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"quorate/internal/mutant"
 )
@@ -33,7 +32,7 @@ func Forced(s State, m Machine, voter uint64, renew func()) (*raftpb.Snapshot, e
 		return nil, err
 	}
 	return &raftpb.Snapshot{Data: data, Metadata: &raftpb.SnapshotMetadata{
-		Index: proto.Uint64(index + 1), Term: proto.Uint64(term + 1), ConfState: &raftpb.ConfState{Voters: []uint64{voter}},
+		Index: new(index + 1), Term: new(term + 1), ConfState: &raftpb.ConfState{Voters: []uint64{voter}},
 	}}, nil
 }
 

@@ -28,11 +28,11 @@ func TestFullLogIsCompactedForWhatComes(t *testing.T) {
 	appended := func(from, term uint64, size int, commit uint64) {
 		t.Helper()
 		m := &raftpb.Message{
-			Type: raftpb.MsgApp.Enum(), From: proto.Uint64(from), Term: proto.Uint64(term), LogTerm: proto.Uint64(1), Index: proto.Uint64(1),
-			Commit: proto.Uint64(commit),
+			Type: raftpb.MsgApp.Enum(), From: new(from), Term: new(term), LogTerm: proto.Uint64(1), Index: proto.Uint64(1),
+			Commit: new(commit),
 		}
 		for i := range uint64(2) {
-			m.Entries = append(m.Entries, &raftpb.Entry{Term: proto.Uint64(term), Index: proto.Uint64(2 + i), Data: make([]byte, size)})
+			m.Entries = append(m.Entries, &raftpb.Entry{Term: new(term), Index: new(2 + i), Data: make([]byte, size)})
 		}
 		hear(t, c, m)
 		for {

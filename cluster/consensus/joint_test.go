@@ -14,7 +14,7 @@ import (
 func step(to raftpb.ConfChangeType, ids ...uint64) *raftpb.ConfChangeV2 {
 	cc := &raftpb.ConfChangeV2{}
 	for _, id := range ids {
-		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: to.Enum(), NodeId: proto.Uint64(id)})
+		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: to.Enum(), NodeId: new(id)})
 	}
 	return cc
 }
@@ -154,7 +154,7 @@ func TestLastVoterLearnsThatTheJointConfigurationHasEnded(t *testing.T) {
 	}
 	// A refusal that names another entry of that index must commit nothing.
 	sent = append(sent, &raftpb.Message{
-		Type: raftpb.MsgPreVoteResp.Enum(), From: proto.Uint64(1), To: proto.Uint64(3), Term: proto.Uint64(3), Reject: proto.Bool(true),
+		Type: raftpb.MsgPreVoteResp.Enum(), From: proto.Uint64(1), To: proto.Uint64(3), Term: proto.Uint64(3), Reject: new(true),
 		Commit: proto.Uint64(3), LogTerm: proto.Uint64(3),
 	})
 	for tick := range 10 * electionTicks {

@@ -53,7 +53,7 @@ func CreateSealedLog(ctx context.Context, dev disk.Device, opt journal.Options, 
 	l.seal = seal
 	l.hasState = len(snap.GetData()) > 0
 	hard := &raftpb.HardState{
-		Term: proto.Uint64(snap.GetMetadata().GetTerm()), Vote: proto.Uint64(0), Commit: proto.Uint64(snap.GetMetadata().GetIndex()),
+		Term: new(snap.GetMetadata().GetTerm()), Vote: proto.Uint64(0), Commit: new(snap.GetMetadata().GetIndex()),
 	}
 	return l, State{Snapshot: snap, Hard: hard}, l.Save(ctx, hard, nil)
 }

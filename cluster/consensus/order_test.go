@@ -77,7 +77,7 @@ func (c *notedCore) step(m *raftpb.Message) {
 // vote is the answer of node 2 to a candidate.
 func (c *notedCore) vote(typ raftpb.MessageType, term uint64) {
 	c.t.Helper()
-	c.step(&raftpb.Message{Type: typ.Enum(), From: proto.Uint64(2), To: proto.Uint64(1), Term: proto.Uint64(term)})
+	c.step(&raftpb.Message{Type: typ.Enum(), From: proto.Uint64(2), To: proto.Uint64(1), Term: new(term)})
 }
 
 // TestEntriesGoOutWhileTheyAreWritten checks that a leader sends entries before its own log is durable, but
@@ -98,7 +98,7 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 			c.settle()
 			for _, to := range []uint64{2, 3} { // both follow, and take entries as they come
 				m := &raftpb.Message{
-					Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(to), To: proto.Uint64(1), Term: proto.Uint64(2), Index: proto.Uint64(2),
+					Type: raftpb.MsgAppResp.Enum(), From: new(to), To: proto.Uint64(1), Term: proto.Uint64(2), Index: proto.Uint64(2),
 				}
 				c.step(m)
 			}

@@ -27,7 +27,7 @@ func TestNoElectionRightAfterALeader(t *testing.T) {
 	}
 	vote := func(typ raftpb.MessageType, from, term uint64, context string) *raftpb.Message {
 		return &raftpb.Message{
-			Type: typ.Enum(), From: proto.Uint64(from), Term: proto.Uint64(term), LogTerm: proto.Uint64(2), Index: proto.Uint64(2),
+			Type: typ.Enum(), From: new(from), Term: new(term), LogTerm: proto.Uint64(2), Index: proto.Uint64(2),
 			Context: []byte(context),
 		}
 	}
@@ -88,11 +88,12 @@ func TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	var sent []*raftpb.Message
-	v, err := NewVoter(VoterConfig{TickEvery: time.Second, CoreConfig: CoreConfig{
-		ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Guard: electionTicks, Send: func(ms []*raftpb.Message) {
+	v, err := NewVoter(VoterConfig{
+		TickEvery: time.Second,
+		ID:        1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Guard: electionTicks, Send: func(ms []*raftpb.Message) {
 			sent = append(sent, ms...)
 		},
-	}})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ func node(t *testing.T, self, peer uint64) (*Transport, []string, chan received)
 }
 
 func message(from, to uint64) *raftpb.Message {
-	return &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(from), To: proto.Uint64(to), Term: proto.Uint64(3)}
+	return &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: new(from), To: new(to), Term: proto.Uint64(3)}
 }
 
 func TestTransportReachesNodeAndHostOfWitness(t *testing.T) {

@@ -95,7 +95,7 @@ func TestChangeOfVotesCountsInItsTermAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 		sent := &raftpb.Message{
-			Type: raftpb.MsgProp.Enum(), From: proto.Uint64(rest[1]), To: proto.Uint64(st.ID),
+			Type: raftpb.MsgProp.Enum(), From: new(rest[1]), To: new(st.ID),
 			Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum(), Data: data}},
 		}
 		said := make(chan error, 2)

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"strconv"
 	"sync"
@@ -178,9 +179,7 @@ func (g *Gossip) States() map[string]State {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := map[string]State{}
-	for n, s := range g.states {
-		out[n] = s
-	}
+	maps.Copy(out, g.states)
 	return out
 }
 

@@ -210,8 +210,7 @@ func decrypt(data []byte, passphrase string) ([]byte, error) {
 		return nil, err
 	}
 	r, err := age.Decrypt(bytes.NewReader(data), id)
-	var wrong *age.NoIdentityMatchError
-	if errors.As(err, &wrong) {
+	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
 		return nil, errors.New("the passphrase is wrong")
 	}
 	if err != nil {

@@ -36,8 +36,8 @@ type file struct {
 	Backups    string            `yaml:"backups"`
 	BackupKey  string            `yaml:"backup-passphrase-file"`
 	KernelLUNs *bool             `yaml:"kernel-luns"`
-	Metrics    options.Metrics    `yaml:"metrics"`
-	Console    options.Console    `yaml:"console"`
+	Metrics    options.Metrics   `yaml:"metrics"`
+	Console    options.Console   `yaml:"console"`
 }
 
 const defaultConfig = "/etc/quorate/clusterd.yaml"

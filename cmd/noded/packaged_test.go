@@ -25,8 +25,8 @@ func TestPackagedFileExplainsEverySetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	settings := reflect.TypeFor[file]()
-	for i := range settings.NumField() {
-		if key := settings.Field(i).Tag.Get("yaml"); !strings.Contains(string(text), "\n#"+key+": ") {
+	for field := range settings.Fields() {
+		if key := field.Tag.Get("yaml"); !strings.Contains(string(text), "\n#"+key+": ") {
 			t.Errorf("%s does not explain %s", name, key)
 		}
 	}

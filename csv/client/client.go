@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"sync"
 	"syscall"
@@ -169,9 +170,7 @@ func (c *Client) resume() {
 	c.link.nextID = uint64(r.Turn)*requestsOfATurn + 1
 	c.link.first = c.link.nextID
 	c.batches = uint64(r.Turn) * requestsOfATurn
-	for ino, n := range r.Opens {
-		c.opens[ino] = n
-	}
+	maps.Copy(c.opens, r.Opens)
 	for _, l := range r.Locks {
 		l.Owner.Node = c.o.Node
 		c.locks.Set(l)

@@ -58,8 +58,7 @@ func (c *Coordinator) handle(s *session, m *csvpb.Request) {
 }
 
 func errno(err error) syscall.Errno {
-	var e syscall.Errno
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[syscall.Errno](err); ok {
 		return e
 	}
 	return syscall.EIO

@@ -23,7 +23,7 @@ func mount(t *testing.T, server string, locks bool) (dir string, cut func() (hea
 	close(gate)
 	root := &fs.LoopbackRoot{Path: server}
 	root.RootNode = &slow{&fs.LoopbackNode{RootData: root}, func() { mu.Lock(); g := gate; mu.Unlock(); <-g }}
-	s, err := fs.Mount(dir, root.RootNode, &fs.Options{MountOptions: fuse.MountOptions{EnableLocks: locks, DirectMountStrict: true}})
+	s, err := fs.Mount(dir, root.RootNode, &fs.Options{EnableLocks: locks, DirectMountStrict: true})
 	if err != nil {
 		t.Skip("no file system can be mounted here: ", err)
 	}

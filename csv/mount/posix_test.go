@@ -59,7 +59,7 @@ func runTAPFile(t *testing.T, dir, file string) (passed int, failed []string) {
 	if m := plan.FindStringSubmatch(text); m != nil {
 		planned, _ = strconv.Atoi(m[1])
 	}
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		switch {
 		case strings.HasPrefix(line, "ok"):
 			passed++

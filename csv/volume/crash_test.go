@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"quorate/host/disk"
@@ -235,8 +236,8 @@ func runUntilPowerLost(t *testing.T, r *rig, rnd *rand.Rand, m model) []model {
 
 func match(got model, states []model, b blur) model {
 	hidden := b.clear(got.clone())
-	for i := len(states) - 1; i >= 0; i-- {
-		if same(hidden, b.clear(states[i])) {
+	for _, state := range slices.Backward(states) {
+		if same(hidden, b.clear(state)) {
 			return got
 		}
 	}

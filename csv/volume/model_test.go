@@ -58,7 +58,7 @@ var background = context.Background()
 
 func (r *rig) path(p string) (Inode, error) {
 	i, err := r.v.Stat(RootIno)
-	for _, name := range strings.Split(strings.Trim(p, "/"), "/") {
+	for name := range strings.SplitSeq(strings.Trim(p, "/"), "/") {
 		if name != "" && err == nil {
 			i, err = r.v.Lookup(i.Ino, name)
 		}

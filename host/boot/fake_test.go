@@ -35,7 +35,7 @@ func (s *server) must(err error) {
 
 // newServer runs version 1.
 func newServer(t *testing.T) *server {
-	s := &server{System: System{Root: t.TempDir()}, t: t}
+	s := &server{Root: t.TempDir(), t: t}
 	der, err := x509.MarshalPKIXPublicKey(builder.Public())
 	s.must(err)
 	s.must(s.createFile("/usr/lib/quorate/image-key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))))

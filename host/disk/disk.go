@@ -17,6 +17,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 )
 
@@ -148,12 +149,7 @@ type Reservations struct {
 
 // Has reports whether k is registered.
 func (r Reservations) Has(k Key) bool {
-	for _, have := range r.Keys {
-		if have == k {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(r.Keys, k)
 }
 
 // Capabilities are the features that a target reports, or was observed, to support.

@@ -22,8 +22,7 @@ func Rescan(ctx context.Context, dev Device) (Info, error) {
 	var err error
 	for range guardTries {
 		info, err = r.Rescan(ctx)
-		var ua *AttentionError
-		if !errors.As(err, &ua) {
+		if _, ok := errors.AsType[*AttentionError](err); !ok {
 			break
 		}
 	}

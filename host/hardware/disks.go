@@ -104,7 +104,7 @@ func scanControllers(ctx context.Context, smartctl string) ([]localDisk, error) 
 		driver, _, numbered := strings.Cut(device.Type, ",")
 		if numbered && strings.HasSuffix(driver, "raid") && filepath.IsAbs(device.Name) {
 			name := strings.TrimPrefix(device.Name, "/dev/") + " " + device.Type
-			disks = append(disks, localDisk{Disk: Disk{Name: name}, device: device.Name, deviceType: device.Type})
+			disks = append(disks, localDisk{Name: name, device: device.Name, deviceType: device.Type})
 		}
 	}
 	return disks, nil

@@ -383,9 +383,8 @@ func (a *Agent) holdAddress(ctx context.Context, act cluster.HoldAddress) error 
 	if err == nil || a.Ctx.Err() != nil {
 		return err // Act sees that the address is configured, and reports it
 	}
-	var said *connect.Error
 	detail := message.OfError(err)
-	if errors.As(err, &said) {
+	if said, ok := errors.AsType[*connect.Error](err); ok {
 		detail = rpcerr.TextOf(said)
 	}
 	_, perr := a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_FAILED, detail))

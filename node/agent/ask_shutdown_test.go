@@ -73,7 +73,7 @@ func (s stopTimeOnly) StopTime(context.Context, string) time.Duration { return s
 
 // beginShutdown shuts a guest down in the background, with the timeouts of its settings and of the request.
 func beginShutdown(t *testing.T, g *sleepyGuest, settled, requested time.Duration) (*Agent, <-chan pb.Ending) {
-	a := &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New()}, Keeper: leased{valid: true}}
+	a := &Agent{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(), Keeper: leased{valid: true}}
 	a.World.Machines = stopTimeOnly{limit: settled}
 	a.DB.View(func(s *pb.State) {
 		s.Groups = map[string]*pb.Group{"web": {Name: "web", Desire: pb.Desire_DESIRE_STOPPED, StopTimeoutMs: requested.Milliseconds()}}

@@ -11,7 +11,7 @@ import (
 // backupData gives backup jobs access to this server's VMs.
 func (a *Agent) backupData() backupjob.Data {
 	return backupjob.Server{
-		Targets: backupjob.Targets{RunDir: a.Server.Opt.RunDir}, Host: a.Host, Home: a.HomeOf, Machine: func(name string) *vm.Machine {
+		RunDir: a.Server.Opt.RunDir, Host: a.Host, Home: a.HomeOf, Machine: func(name string) *vm.Machine {
 			mc, _ := a.Machine(name).(*vm.Machine)
 			return mc
 		},

@@ -15,18 +15,18 @@ import (
 // that means "unlimited" or "automatic".
 func TestOptionsOf(t *testing.T) {
 	s := &pb.State{Cluster: &pb.Cluster{Migration: &pb.MigrationSettings{Options: &pb.MigrationOptions{
-		Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: proto.String("on"),
+		Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: new("on"),
 	}}}}
 	for name, test := range map[string]struct{ own, want *pb.MigrationOptions }{
 		"nothing": {nil, s.Cluster.Migration.Options},
 		"none": {
 			&pb.MigrationOptions{Streams: proto.Uint32(0), Bandwidth: proto.Uint64(0)},
-			&pb.MigrationOptions{Streams: proto.Uint32(0), Bandwidth: proto.Uint64(0), Compression: proto.String("on")},
+			&pb.MigrationOptions{Streams: proto.Uint32(0), Bandwidth: proto.Uint64(0), Compression: new("on")},
 		},
 		"more": {
-			&pb.MigrationOptions{Compression: proto.String("off"), MaxPauseMs: proto.Uint32(700)},
+			&pb.MigrationOptions{Compression: new("off"), MaxPauseMs: proto.Uint32(700)},
 			&pb.MigrationOptions{
-				Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: proto.String("off"), MaxPauseMs: proto.Uint32(700),
+				Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: new("off"), MaxPauseMs: proto.Uint32(700),
 			},
 		},
 	} {

@@ -39,8 +39,7 @@ func (a *Agent) closeVolume(ctx context.Context, act cluster.CloseVolume) error 
 		}
 		reason := message.OfError(err)
 		rep.Status = &pb.VolumeStatus{State: "closing", Reason: reason.String(), CodedReason: messagepb.Of(reason)}
-		var said *connect.Error
-		if errors.As(err, &said) {
+		if said, ok := errors.AsType[*connect.Error](err); ok {
 			rep.Status.Reason, rep.Status.CodedReason = messagepb.Split(rpcerr.TextOf(said))
 		}
 		same := false

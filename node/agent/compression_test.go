@@ -50,7 +50,7 @@ func TestMigrationIsCompressedOnlyIfBothQEMUsHaveZstd(t *testing.T) {
 		{true, "on", "compression is on, but QEMU on s2 was built without zstd"},
 		{true, "auto", "not compressed because QEMU on s2 was built without zstd"},
 	} {
-		a := &Agent{Config: Config{Cluster: clusterWithTarget{target: factsTarget{noZstd: c.noZstd}}}}
+		a := &Agent{Cluster: clusterWithTarget{target: factsTarget{noZstd: c.noZstd}}}
 		options := &pb.MigrationOptions{Compression: &c.setting, Streams: proto.Uint32(1)}
 		carriage, _, why, err := a.CarriageTo(t.Context(), mc, 2, settings.MemoryMiB, false, options, nil)
 		got := carriage.String() + why

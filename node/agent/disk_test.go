@@ -25,7 +25,7 @@ func withLUN(t *testing.T) (*nodedtest.LUN, *Agent, *pb.Resource) {
 		t.Fatal(err)
 	}
 	k := &nodedtest.LUN{File: filepath.Join(t.TempDir(), "lun")}
-	a := &Agent{Config: Config{Server: &Server{SAN: s}, ID: &trust.Identity{NodeID: 2}, DB: localdb.New()}, Keeper: k}
+	a := &Agent{Server: &Server{SAN: s}, ID: &trust.Identity{NodeID: 2}, DB: localdb.New(), Keeper: k}
 	a.DB.View(func(s *pb.State) { // no other goroutine uses the state yet
 		s.Cluster = &pb.Cluster{Id: "c", Sensitivity: "normal"}
 		s.Nodes = map[uint64]*pb.Node{2: {Id: 2, Epoch: 7}}

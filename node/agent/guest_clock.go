@@ -59,8 +59,7 @@ func setClock(ctx context.Context, agent *qga.Client, log *zap.Logger) (done boo
 			log.Info("set the guest's clock, which had stopped while the VM was paused", zap.Duration("late", late))
 		}
 	}
-	var refused *qga.Error
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[*qga.Error](err); ok {
 		log.Info("the guest's clock stopped while the VM was paused, and the guest agent refuses to set it", zap.Error(err))
 		return true
 	}

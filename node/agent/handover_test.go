@@ -12,7 +12,7 @@ import (
 
 func TestLastingPauseDelaysRequestsOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &Agent{Ctx: t.Context(), Config: Config{DB: localdb.New()}}
+		a := &Agent{Ctx: t.Context(), DB: localdb.New()}
 		status := &pb.VolumeStatus{State: "paused", Reason: string(csv.ReasonNoCoordinator)}
 		volume := &pb.Volume{Name: "Volume1", Coordinator: 1, Status: map[uint64]*pb.VolumeStatus{1: status}}
 		coordinator := &pb.Node{State: pb.NodeState_NODE_STATE_UP}

@@ -26,7 +26,7 @@ func TestHungQEMUIsPolledInBackground(t *testing.T) {
 		}
 	}()
 	a := &Agent{
-		Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{},
+		ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), Ctx: t.Context(), Host: host, machines: map[string]Machine{},
 		wake: make(chan struct{}),
 	}
 	a.World.Machines = machines{a}

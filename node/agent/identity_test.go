@@ -21,9 +21,7 @@ import (
 func TestCopyThatIsRefusedKeepsItsIdentity(t *testing.T) {
 	root := t.TempDir()
 	a := &Agent{
-		Config: Config{
-			Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
-		},
+		Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
 	}
 	a.DB.View(func(s *pb.State) {
 		s.Volumes = map[string]*pb.Volume{"Volume1": {Name: "Volume1", Status: map[uint64]*pb.VolumeStatus{1: {State: "direct"}}}}

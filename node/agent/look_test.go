@@ -26,7 +26,7 @@ func TestStartingVMIsNotReportedOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &Agent{
-		Config: Config{Cluster: timingsOnlyCluster{}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New()}, Ctx: t.Context(),
+		Cluster: timingsOnlyCluster{}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(), Ctx: t.Context(),
 		Host: host, Moves: &moves{}, Keeper: nodedtest.Silent{}, machines: map[string]Machine{}, failing: map[string]string{},
 	}
 	a.Storage, a.guests, a.sizes = newStorageMoves(a), newGuests(a), newSizes(a)
@@ -47,7 +47,7 @@ func TestStartingVMIsNotReportedOff(t *testing.T) {
 func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 	host, settings, root := smallMachine(t)
 	a := &Agent{
-		Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{},
+		ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), Ctx: t.Context(), Host: host, machines: map[string]Machine{},
 		wake: make(chan struct{}),
 	}
 	a.World.Machines = machines{a}

@@ -83,7 +83,7 @@ func restoreDisk(t *testing.T, db *localdb.Database, lun string) {
 // as long as the group uses the LUN.
 func TestNodeReportsUnreachableLUNs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &Agent{Config: Config{Log: zap.NewNop(), ID: &trust.Identity{NodeID: 2}, DB: localdb.New()}}
+		a := &Agent{Log: zap.NewNop(), ID: &trust.Identity{NodeID: 2}, DB: localdb.New()}
 		var cancel context.CancelFunc
 		a.Ctx, cancel = context.WithCancel(t.Context())
 		defer a.wg.Wait()

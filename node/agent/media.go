@@ -38,12 +38,12 @@ type MediaPlace struct {
 
 // OwnMedia returns the node's local media directory, if one is configured.
 func (s *Server) OwnMedia() (MediaPlace, bool) {
-	return MediaPlace{Store: media.Store{Folder: s.files().media, MayBeLink: true}}, s.Opt.MediaDir != ""
+	return MediaPlace{Folder: s.files().media, MayBeLink: true}, s.Opt.MediaDir != ""
 }
 
 // MediaOn returns the media directory of a volume.
 func (a *Agent) MediaOn(volume string) MediaPlace {
-	return MediaPlace{Store: media.Store{Folder: filepath.Join(a.Server.Opt.StorageDir, volume, mediaFolder)}, Volume: volume}
+	return MediaPlace{Folder: filepath.Join(a.Server.Opt.StorageDir, volume, mediaFolder), Volume: volume}
 }
 
 // readableVolumes returns the volumes that this node can currently read, and those that it cannot.

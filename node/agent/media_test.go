@@ -19,9 +19,7 @@ import (
 func TestUnreachableISODoesNotBlockStart(t *testing.T) {
 	storage := t.TempDir()
 	a := &Agent{
-		Config: Config{
-			Server: &Server{Opt: options.Node{StorageDir: storage}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
-		},
+		Server: &Server{Opt: options.Node{StorageDir: storage}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
 	}
 	folder, iso := filepath.Join(storage, "Volume1/web"), filepath.Join(storage, "Volume2/.media/a.iso")
 	if err := os.Mkdir(filepath.Dir(folder), 0o700); err != nil {

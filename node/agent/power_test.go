@@ -12,7 +12,7 @@ import (
 
 func TestPowerCutWaitsForLateWritesWhereAKeyRemains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &Agent{Config: Config{DB: localdb.New()}, wake: make(chan struct{})}
+		a := &Agent{DB: localdb.New(), wake: make(chan struct{})}
 		fence := &pb.Fence{Epoch: 1, Disks: []string{"a", "b"}}
 		a.DB.View(func(s *pb.State) {
 			s.Nodes = map[uint64]*pb.Node{2: {State: pb.NodeState_NODE_STATE_DOWN, Fence: fence}}

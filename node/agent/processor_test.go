@@ -17,7 +17,7 @@ import (
 func TestVMMigratesToNodesOfAnEarlierVersion(t *testing.T) {
 	s := &Server{current: func() *Agent { return nil }}
 	s.cpu.known = &vm.Processor{}
-	a := &Agent{Config: Config{Server: s, Log: zap.NewNop(), DB: localdb.New()}}
+	a := &Agent{Server: s, Log: zap.NewNop(), DB: localdb.New()}
 	for format, later := range map[uint32]bool{10: false, 11: true} {
 		a.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: format} })
 		s := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", StopTimeout: time.Hour})
@@ -31,7 +31,7 @@ func TestVMMigratesToNodesOfAnEarlierVersion(t *testing.T) {
 func TestCloudInitDriveMovesToSCSIWithFormat16(t *testing.T) {
 	s := &Server{current: func() *Agent { return nil }}
 	s.cpu.known = &vm.Processor{}
-	a := &Agent{Config: Config{Server: s, Log: zap.NewNop(), DB: localdb.New()}}
+	a := &Agent{Server: s, Log: zap.NewNop(), DB: localdb.New()}
 	for format, want := range map[uint32]bool{15: false, 16: true} {
 		a.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: format} })
 		text, err := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", ISO: "cloud-init.iso"}).Encode()

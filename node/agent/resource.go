@@ -179,8 +179,7 @@ func (h addressRunner) Check(ctx context.Context, _ bool) (bool, error) {
 
 // Plain returns noded's error message without the RPC error code.
 func Plain(err error) error {
-	var said *connect.Error
-	if errors.As(err, &said) {
+	if said, ok := errors.AsType[*connect.Error](err); ok {
 		return rpcerr.TextOf(said).Err()
 	}
 	return err

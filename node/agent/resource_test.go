@@ -33,7 +33,7 @@ func (k *holdingKeeper) Status(
 // one of its addresses, and needs no action.
 func TestNameWithoutAServerIsWhereItsAddressIs(t *testing.T) {
 	k := &holdingKeeper{addresses: []string{"192.0.2.1"}}
-	r := &roles{a: &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, DB: localdb.New()}, Keeper: k}}
+	r := &roles{a: &Agent{ID: &trust.Identity{NodeID: 1}, DB: localdb.New(), Keeper: k}}
 	named := &pb.Resource{
 		Name: "dns", Type: resources.TypeName, Settings: map[string]string{"host": "shop.example.com"},
 		Needs: []*pb.AnyOf{{Resources: []string{"ip", "ip6"}}},

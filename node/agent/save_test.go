@@ -35,7 +35,7 @@ func (machinesWithoutQEMU) SavedBy(context.Context, vm.Settings) (*pb.SavedBy, e
 }
 
 func TestSaveThatIsCancelledAtItsEndLeavesNoFile(t *testing.T) {
-	a := &Agent{Config: Config{Log: zap.NewNop(), DB: localdb.New()}, Ctx: t.Context(), failing: map[string]string{}}
+	a := &Agent{Log: zap.NewNop(), DB: localdb.New(), Ctx: t.Context(), failing: map[string]string{}}
 	a.World = World{Machines: machinesWithoutQEMU{machines{a}}}
 	folder := t.TempDir()
 	path := vm.StatePath(folder, 9)
@@ -62,7 +62,7 @@ func TestMemoryOfARevertIsRemovedOnceItIsObsolete(t *testing.T) {
 		"the directory has another history": {&pb.Group{Checkpoints: reverted}, 0, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := &Agent{Config: Config{Log: zap.NewNop(), DB: localdb.New()}, Ctx: t.Context()}
+			a := &Agent{Log: zap.NewNop(), DB: localdb.New(), Ctx: t.Context()}
 			a.World = World{Machines: machines{a}}
 			a.Checkpoints = &checkpoint.Worker{Folders: checkpoint.Server{}}
 			committed(t, a, func(s *pb.State) {

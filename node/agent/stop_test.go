@@ -49,7 +49,7 @@ func TestStopOfClusterdReportsNoHungQEMU(t *testing.T) {
 	stop()
 	fake := reportCounter{proposed: make(chan *pb.Command, 100)}
 	a := &Agent{
-		Config: Config{Cluster: fake, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New()}, Ctx: stopped, Host: host,
+		Cluster: fake, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(), Ctx: stopped, Host: host,
 		Moves: &moves{}, Keeper: nodedtest.Silent{}, machines: map[string]Machine{}, failing: map[string]string{}, wake: make(chan struct{}),
 	}
 	if err := a.DB.Restore(state); err != nil {

@@ -37,9 +37,7 @@ func stopRig(t *testing.T) (a *Agent, folder string, group *pb.Group) {
 	}
 	group = &pb.Group{Name: "web", Type: "vm", Volume: "Volume1", Folder: "web", Owner: 1, Epoch: 1}
 	a = &Agent{
-		Config: Config{
-			Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
-		},
+		Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
 		Ctx: t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{}),
 	}
 	a.World.Machines = machines{a}
@@ -157,9 +155,8 @@ func TestChangedSettingsAreRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &Agent{
-		Config: Config{
-			Server: &Server{Opt: options.Node{StorageDir: filepath.Dir(root)}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
-		}, Ctx: t.Context(),
+		Server: &Server{Opt: options.Node{StorageDir: filepath.Dir(root)}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(),
+		DB: localdb.New(), Ctx: t.Context(),
 	}
 	volume := filepath.Base(root)
 	a.DB.View(func(s *pb.State) {

@@ -21,9 +21,9 @@ func TestLeftoverDiskWaitsForVolumesWhoseVMsMayUseIt(t *testing.T) {
 		isLate, stays bool
 	}{{cluster.Closed, true, true}, {cluster.Closed, false, false}, {"direct", true, false}} {
 		root := t.TempDir()
-		a := &Agent{Config: Config{
+		a := &Agent{
 			Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: localdb.New(),
-		}}
+		}
 		a.DB.View(func(s *pb.State) {
 			s.Volumes = map[string]*pb.Volume{
 				"Volume1": {Status: map[uint64]*pb.VolumeStatus{1: {State: "direct"}}},

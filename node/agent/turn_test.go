@@ -15,7 +15,7 @@ import (
 // the database cancels it. Only a started copy gets a share of the node's bandwidth.
 func TestAwaitTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &Agent{Config: Config{DB: localdb.New()}, Ctx: t.Context()}
+		a := &Agent{DB: localdb.New(), Ctx: t.Context()}
 		state := func(groups ...*pb.Group) {
 			s := &pb.State{Cluster: &pb.Cluster{}, Groups: map[string]*pb.Group{}}
 			for _, g := range groups {

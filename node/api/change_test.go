@@ -52,7 +52,7 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 	for _, c := range []*apipb.VmChangeRequest{
 		{
 			Change: &apipb.VmChangeRequest_Set{
-				Set: &apipb.VmSet{MemoryMib: proto.Int64(96), OnShutdown: proto.String("Stay Off"), StopTimeoutMs: proto.Int64(90_000)},
+				Set: &apipb.VmSet{MemoryMib: proto.Int64(96), OnShutdown: new("Stay Off"), StopTimeoutMs: proto.Int64(90_000)},
 			},
 		},
 		addDisk(&apipb.VmDiskAdd{Size: 1<<30 + 1}), addDisk(&apipb.VmDiskAdd{Path: "old.raw", Bus: "SATA"}),

@@ -58,7 +58,7 @@ func write(t *testing.T, path string, text []byte) {
 // bridge creates a bridge on this host for the duration of the test.
 func bridge(t *testing.T) string {
 	t.Helper()
-	b := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: fmt.Sprintf("qi%d", os.Getpid())}}
+	b := &netlink.Bridge{Name: fmt.Sprintf("qi%d", os.Getpid())}
 	if err := netlink.LinkAdd(b); err != nil {
 		t.Skipf("a bridge cannot be made: %v", err)
 	}

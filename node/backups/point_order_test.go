@@ -4,8 +4,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"quorate/protection"
 )
 
 func TestPointFromTheFutureIsNotTheLatest(t *testing.T) {
@@ -15,7 +13,7 @@ func TestPointFromTheFutureIsNotTheLatest(t *testing.T) {
 		year          int
 	}{{"ahead", "web", 2031}, {"later", "web", 2026}, {"other", "sql", 2027}} {
 		at := time.Date(p.year, 1, 1, 0, 0, 0, 0, time.UTC)
-		points = append(points, stored{Point: protection.Point{ID: p.id, Time: at}, directory: p.directory})
+		points = append(points, stored{ID: p.id, Time: at, directory: p.directory})
 	}
 	setOrder(points)
 	slices.SortStableFunc(points, func(a, b stored) int { return a.order.Compare(b.order) })

@@ -144,7 +144,7 @@ func TestWrongCodesLockTheSecondFactor(t *testing.T) {
 	// The typed name and the address differ, because the limits for 15 minutes would stop the attempts sooner.
 	try := func(source int, code string) error {
 		_, err := a.signIn.SignIn(t.Context(), signin.Attempt{
-			Origin: signin.Origin{Address: fmt.Sprintf("10.0.%d.%d:1", source/250, source%250)}, Name: fmt.Sprint(source),
+			Address: fmt.Sprintf("10.0.%d.%d:1", source/250, source%250), Name: fmt.Sprint(source),
 			User: first.User, Stamp: first.Stamp, Code: code,
 		})
 		return err

@@ -397,7 +397,7 @@ func TestStrangersCannotLockUsersOut(t *testing.T) {
 	a.addUser("ben", "reader")
 	try := func(user, password, host, browser string) error {
 		_, err := a.signIn.SignIn(t.Context(),
-			signin.Attempt{Origin: signin.Origin{Address: host + ":1", Browser: browser}, Name: user, Password: password})
+			signin.Attempt{Address: host + ":1", Browser: browser, Name: user, Password: password})
 		return err
 	}
 	if err := try("anna", testPassword, "192.0.2.1", "laptop"); err != nil {

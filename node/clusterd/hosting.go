@@ -261,14 +261,12 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 	if w.Challenged {
 		guard = 0
 	}
-	r, err := consensus.Start(consensus.Options{VoterConfig: consensus.VoterConfig{
-		CoreConfig: consensus.CoreConfig{
-			ID: h.voter, Log: log, State: state, Machine: db, Guard: guard, Witness: true, Host: h.m.id.NodeID,
-			Confirm: w.Confirm, Logger: raftLogger{h.m.log.Named("raft-witness").Sugar()},
-			Send: func(ms []*raftpb.Message) { h.m.transport.Send(ms, w.Generation) },
-		},
+	r, err := consensus.Start(consensus.Options{
+		ID: h.voter, Log: log, State: state, Machine: db, Guard: guard, Witness: true, Host: h.m.id.NodeID,
+		Confirm: w.Confirm, Logger: raftLogger{h.m.log.Named("raft-witness").Sugar()},
+		Send:      func(ms []*raftpb.Message) { h.m.transport.Send(ms, w.Generation) },
 		TickEvery: h.m.timings().Long.Tick, Generation: w.Generation, Silent: w.Silent,
-	}})
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -235,7 +235,7 @@ func (m *part) changeVoters(term uint64, step []quorum.Change) {
 	}
 	cc := &raftpb.ConfChangeV2{}
 	for _, c := range step {
-		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: types[c.Kind].Enum(), NodeId: proto.Uint64(c.ID)})
+		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: types[c.Kind].Enum(), NodeId: new(c.ID)})
 	}
 	err := m.leader().Change(ctx, term, cc, func(s consensus.Status) bool {
 		return len(s.Outgoing) == 0 && quorum.Made(quorum.Configuration{Voters: s.Voters, Learners: s.Learners}, step)

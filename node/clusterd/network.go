@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/host/network"
 	"quorate/node/servers/networks"
 	"quorate/node/servers/upkeep"
 )
@@ -39,7 +38,7 @@ func (m *part) Dial(ctx context.Context, peer uint64, addr, proto string) (net.C
 
 // startNetworks returns this server's networks. It listens to the switches from the start, so that it knows a port when its link fails.
 func (n *Node) startNetworks() *networks.Local {
-	local := &networks.Local{Server: network.Server{Name: n.opt.Name, Root: n.opt.SystemRoot}, Joined: n.Joined}
+	local := &networks.Local{Name: n.opt.Name, Root: n.opt.SystemRoot, Joined: n.Joined}
 	local.APIPort, _ = n.opt.APIPort() // the options were validated
 	if (&upkeep.Server{Root: n.opt.SystemRoot}).CheckManaged() != nil {
 		return local

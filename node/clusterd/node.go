@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -336,8 +337,8 @@ func (n *Node) Stop() {
 		if n.srv != nil {
 			n.srv.Close()
 		}
-		for i := len(n.cleanup) - 1; i >= 0; i-- {
-			n.cleanup[i]()
+		for _, v := range slices.Backward(n.cleanup) {
+			v()
 		}
 		_ = os.Remove(filepath.Join(n.opt.RunDir, "clusterd.sock"))
 	})

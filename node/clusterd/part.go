@@ -257,14 +257,10 @@ func (m *part) startReplica(log *consensus.Log, state consensus.State, fresh boo
 	}
 	var err error
 	m.raft, err = consensus.Start(consensus.Options{
-		VoterConfig: consensus.VoterConfig{
-			CoreConfig: consensus.CoreConfig{
-				ID: m.id.NodeID, Log: log, State: state, Machine: m.db, Guard: guard, Logger: raftLogger{m.log.Named("raft").Sugar()},
-				Send: func(ms []*raftpb.Message) { m.transport.Send(ms, 0) },
-			},
-			TickEvery: m.timings().Long.Tick,
-		},
-		Fresh: fresh,
+		ID: m.id.NodeID, Log: log, State: state, Machine: m.db, Guard: guard, Logger: raftLogger{m.log.Named("raft").Sugar()},
+		Send:      func(ms []*raftpb.Message) { m.transport.Send(ms, 0) },
+		TickEvery: m.timings().Long.Tick,
+		Fresh:     fresh,
 	})
 	return err
 }

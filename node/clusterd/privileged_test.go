@@ -86,7 +86,7 @@ func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
 		"an address, typed so":      resource(admin, add("Address", map[string]string{"ip": "127.0.0.3"})),
 		"a disk below /srv":         resource(admin, add("disk", map[string]string{"lun": "Cluster Disk 1", "mount": "/srv/quorate-test"})),
 		"a name":                    resource(admin, add("name", map[string]string{"host": "shop.example.com"})),
-		"when the power is cut":     fence(admin, &apipb.FenceSetRequest{Node: "s1", Agent: "fence_ipmilan", Always: proto.Bool(true)}),
+		"when the power is cut":     fence(admin, &apipb.FenceSetRequest{Node: "s1", Agent: "fence_ipmilan", Always: new(true)}),
 		"no fence agent any more":   fence(admin, &apipb.FenceSetRequest{Node: "s1"}),
 		"root: another fence agent": fence(root, &apipb.FenceSetRequest{Node: "s1", Agent: "fence_virsh"}),
 		"root: a command":           resource(root, add("service", map[string]string{"start": "true"})),

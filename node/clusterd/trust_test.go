@@ -55,7 +55,7 @@ func signingNode(t testing.TB) (*part, *trust.Authority) {
 		t.Fatal(err)
 	}
 	m := &part{id: id, log: zap.NewNop(), db: localdb.New()}
-	m.admin = member.New(&agent.Agent{Config: agent.Config{ID: id, DB: m.db, Log: m.log}})
+	m.admin = member.New(&agent.Agent{ID: id, DB: m.db, Log: m.log})
 	m.admin.Cluster = m
 	m.admin.Keys = keys.NewFollower(m.admin, func() bool { return false })
 	db := cluster.Found(&pb.Cluster{Id: "c1", Format: cluster.Format, Trust: cluster.FirstTrust(cluster.Format, a.Certificate())},

@@ -82,8 +82,7 @@ func (m *Member) Rotate(ctx context.Context, prepare bool, tell Teller) error {
 // rotationMovedOn reports whether a step was refused because of a concurrent change: a node was added, or
 // another call took the step.
 func (m *Member) rotationMovedOn(err error, step *pb.AuthorityAdvance) (moved bool) {
-	var refused *localdb.RefusedError
-	if !errors.As(err, &refused) {
+	if _, ok := errors.AsType[*localdb.RefusedError](err); !ok {
 		return false
 	}
 	m.DB.View(func(s *pb.State) { moved = !proto.Equal(step, cluster.TrustStep(s)) || len(cluster.TrustWaits(s)) > 0 })

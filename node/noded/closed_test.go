@@ -17,8 +17,7 @@ func keysOn(t *testing.T, lun disk.LUN) []disk.Key {
 	t.Helper()
 	got, err := lun.Reservations(background)
 	for err != nil { // each change causes one unit attention
-		var ua *disk.AttentionError
-		if !errors.As(err, &ua) {
+		if _, ok := errors.AsType[*disk.AttentionError](err); !ok {
 			t.Fatalf("Reservations = %v, want nil or a unit attention", err)
 		}
 		got, err = lun.Reservations(background)

@@ -148,7 +148,8 @@ func TestVMsRunByALeaseFromTheStorage(t *testing.T) {
 	r.wantNoKill()
 }
 
-// TestHeldVMsWaitForAVolumeToRespond gives a node the lease of an old majority, while the volume that shows its fence is still out of reach.
+// TestHeldVMsWaitForAVolumeToRespond gives a node the lease of an old majority, while the volume that shows its
+// fence is still out of reach.
 func TestHeldVMsWaitForAVolumeToRespond(t *testing.T) {
 	r := newOutageRig(t, true)
 	r.cutSAN(true)
@@ -158,7 +159,8 @@ func TestHeldVMsWaitForAVolumeToRespond(t *testing.T) {
 	r.leader.set(r.leader.silent, r.b.id, false)
 	var held int64
 	wait.For(t, "the lease", func() bool { s := r.b.fetchStatus(); held = s.Lapse.HeldMs; return s.Lease.GetValid() })
-	wait.For(t, "another second of the hold, or its end", func() bool { s := r.b.fetchStatus(); return s.Lapse.HeldMs > held+1000 || !s.Holding })
+	wait.For(t, "another second of the hold, or its end",
+		func() bool { s := r.b.fetchStatus(); return s.Lapse.HeldMs > held+1000 || !s.Holding })
 	if !r.b.isFrozen.Load() {
 		t.Fatal("the VMs continue, although no volume has responded")
 	}

@@ -3,6 +3,7 @@ package noded
 import (
 	"context"
 	"crypto/x509"
+	"maps"
 	"net"
 	"time"
 
@@ -83,9 +84,7 @@ func (k *Keeper) notePeer(conn net.Conn, cert *x509.Certificate) (remove func())
 func (k *Keeper) expelPeers() {
 	k.mu.Lock()
 	peers := make(map[net.Conn]*x509.Certificate, len(k.peers))
-	for conn, cert := range k.peers {
-		peers[conn] = cert
-	}
+	maps.Copy(peers, k.peers)
 	k.mu.Unlock()
 	for conn, cert := range peers {
 		if err := k.admits(cert); err != nil {

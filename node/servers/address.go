@@ -65,8 +65,7 @@ func probeAddress(ctx context.Context, ip netip.Addr, network string) error {
 		return err
 	}
 	_, err = i.Probe(ctx, ip, address.Careful, nil)
-	var conflict *address.ConflictError
-	if errors.As(err, &conflict) {
+	if conflict, ok := errors.AsType[*address.ConflictError](err); ok {
 		return connect.NewError(connect.CodeFailedPrecondition, conflict)
 	}
 	return err

@@ -30,7 +30,7 @@ func TestFenceSettingsAreKept(t *testing.T) {
 		},
 		{
 			"not always",
-			&apipb.FenceSetRequest{Agent: "fence_ipmilan", Always: proto.Bool(false), StayOff: proto.Bool(true)},
+			&apipb.FenceSetRequest{Agent: "fence_ipmilan", Always: new(false), StayOff: new(true)},
 			&pb.PowerSwitch{Agent: "fence_ipmilan", Options: old.Options, StayOff: true, TimeoutMs: 90_000},
 		},
 		{

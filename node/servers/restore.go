@@ -138,8 +138,7 @@ func (r *restoring) report(step, what string, err error) {
 		return
 	}
 	r.failed++
-	var c *connect.Error
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*connect.Error](err); ok {
 		err = rpcerr.TextOf(c).Err()
 	}
 	r.tell.Warn(step, "%s: %v", what, err)

@@ -41,7 +41,7 @@ func addChecks(status *sitepb.Standings, s *pb.State, peer string) {
 
 // recordChecks commits the results of a peer that have changed.
 func recordChecks(ctx context.Context, m *member.Member, peer string, theirs *sitepb.Standings) error {
-	news := &pb.ReplicaChecks{Peer: peer, PeerChecks: proto.Bool(theirs.GetChecksReplicas()), Machines: map[string]*pb.ReplicaCheck{}}
+	news := &pb.ReplicaChecks{Peer: peer, PeerChecks: new(theirs.GetChecksReplicas()), Machines: map[string]*pb.ReplicaCheck{}}
 	hasNews := false
 	m.DB.View(func(s *pb.State) {
 		p := s.Peers[peer]

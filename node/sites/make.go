@@ -94,7 +94,7 @@ func (k *vmBuilder) fromPoint(ctx context.Context, point protection.Point, folde
 		claim.Progress(ctx, p.Done, p.Total)
 		k.progress(p)
 	}
-	which := store.Reading{Machine: point.Machine, ID: point.ID, Pace: store.Pace{Progress: progress}}
+	which := store.Reading{Machine: point.Machine, ID: point.ID, Progress: progress}
 	files, err := k.store.Files(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
 	p := vm.FromPoint{
 		Folder: folder, Files: files, Sizes: map[string]int64{},

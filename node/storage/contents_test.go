@@ -30,9 +30,9 @@ func TestContentsOfAVolume(t *testing.T) {
 	}
 	own, annexed := vm.Disk{Path: "disk0.raw", Size: 40 << 20}, vm.Disk{Path: filepath.Join(root, "web@abcdef/data.raw"), Size: 9 << 20}
 	res, err := contentsOf(root, filepath.Join(root, "Media"), []vm.Place{
-		{Settings: vm.Settings{Name: "sql", Disks: []vm.Disk{own}}, Folder: filepath.Join(root, "sql")},
-		{Settings: vm.Settings{Name: "base", Disks: []vm.Disk{own}, Template: true}, Folder: filepath.Join(root, "base")},
-		{Settings: vm.Settings{Name: "web", Disks: []vm.Disk{own, annexed}}, Folder: filepath.Join(storage, "Volume2", "web")},
+		{Name: "sql", Disks: []vm.Disk{own}, Folder: filepath.Join(root, "sql")},
+		{Name: "base", Disks: []vm.Disk{own}, Template: true, Folder: filepath.Join(root, "base")},
+		{Name: "web", Disks: []vm.Disk{own, annexed}, Folder: filepath.Join(storage, "Volume2", "web")},
 	})
 	var got []string
 	for _, c := range res.GetContents() {

@@ -197,7 +197,7 @@ func (h *Handlers) Login(ctx context.Context, r *connect.Request[apipb.LoginRequ
 		return nil, rpcerr.Invalid(catalog.SigningRequestInvalid.Err(err))
 	}
 	user, err := h.signIn.SignIn(ctx, signin.Attempt{
-		Origin: signin.Origin{Address: r.Peer().Addr}, Name: r.Msg.User, Password: r.Msg.Password, Code: r.Msg.Code,
+		Address: r.Peer().Addr, Name: r.Msg.User, Password: r.Msg.Password, Code: r.Msg.Code,
 		NewKey: r.Msg.NewKey,
 	})
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 
 // mayChangeDisks refuses a change of an annexed disk whose volume this node does not reach, or that belongs to another VM too.
 func mayChangeDisks(m *member.Member, name, folder string, was, next vm.Settings, c changes.Change) error {
-	touched := vm.Place{Settings: vm.Settings{Name: name}, Folder: folder}
+	touched := vm.Place{Name: name, Folder: folder}
 	isIn := func(s vm.Settings) func(vm.Disk) bool {
 		return func(d vm.Disk) bool { return slices.Contains(s.Disks, d) }
 	}

@@ -98,7 +98,7 @@ func TestFailedResourceReportsReason(t *testing.T) {
 // slowly that the wait ends before the restart limit is reached.
 func TestStartTimeoutReportsLastFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := member.New(&agent.Agent{Config: agent.Config{DB: localdb.New()}, Ctx: t.Context()})
+		m := member.New(&agent.Agent{DB: localdb.New(), Ctx: t.Context()})
 		m.DB.View(func(s *pb.State) { s.Groups = shop(web, failures(1)).Groups })
 		err := awaitResource(t.Context(), m, "shop", "web")
 		for _, want := range []string{"is not running after", "it does not start: exit status 7", "`clusterctl resource show shop web`"} {

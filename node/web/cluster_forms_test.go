@@ -2,6 +2,7 @@ package web
 
 import (
 	"html"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -278,9 +279,7 @@ func fillIn(t *testing.T, b *http.Client, address, link, typed, step string) (ur
 		t.Fatalf("the wizard has status %d, and its input the error %v:\n%s", status, err, page)
 	}
 	form := untouchedForm(page)
-	for name, values := range changes {
-		form[name] = values
-	}
+	maps.Copy(form, changes)
 	form.Set("step", step)
 	return form, html.UnescapeString(send(t, b, address+"/wizard", form))
 }

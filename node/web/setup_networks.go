@@ -55,7 +55,7 @@ func prepareNetworks(q *setupRequest) (setupWork, error) {
 		if _, err := service.NetworkPlanApply(ctx, connect.NewRequest(checked.Request)); err != nil {
 			return setupOutcome{}, err
 		}
-		end := setupOutcome{Outcome: kit.Outcome{Text: i18n.Say("The plan was tested and kept.")}}
+		end := setupOutcome{Text: i18n.Say("The plan was tested and kept.")}
 		return end, q.c.setup.change(func(s *setupState) { s.Report = nil })
 	}, nil
 }

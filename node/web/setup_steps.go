@@ -99,7 +99,7 @@ func prepareOwner(q *setupRequest) (setupWork, error) {
 	}
 	return func(context.Context, func(i18n.Phrase)) (setupOutcome, error) {
 		owner := &pb.Account{Name: name, PasswordHash: credential.HashPassword(password), SecondFactor: factor}
-		end := setupOutcome{Outcome: kit.Outcome{Text: i18n.Say("Save your recovery codes")}, recoveryCodes: recoveryCodes}
+		end := setupOutcome{Text: i18n.Say("Save your recovery codes"), recoveryCodes: recoveryCodes}
 		return end, q.c.setup.change(func(s *setupState) { s.Owner = owner })
 	}, nil
 }
@@ -132,7 +132,7 @@ func prepareServer(q *setupRequest) (setupWork, error) {
 		case found.Description.GetFormat() < cluster.SignInFormat:
 			return setupOutcome{}, i18n.Fault("%s has an older version of Quorate: install the same version on all servers", found.Name)
 		}
-		return setupOutcome{Outcome: kit.Outcome{Text: i18n.Say("%s was added.", found.Name)}}, q.c.setup.change(func(s *setupState) {
+		return setupOutcome{Text: i18n.Say("%s was added.", found.Name)}, q.c.setup.change(func(s *setupState) {
 			s.Servers = append(withoutServer(s.Servers, found.Name), line) // after a restart, a server has another line
 			s.Report = nil
 		})
@@ -151,7 +151,7 @@ func (q *setupRequest) removingServer(position string) setupWork {
 		if err != nil || isStale || at < 1 || int(at) > len(q.state.Servers) {
 			return setupOutcome{}, i18n.Fault("the list of servers has changed: look at it again")
 		}
-		end := setupOutcome{Outcome: kit.Outcome{Text: i18n.Say("%s was removed.", nameOfServer(q.state.Servers[at-1]))}}
+		end := setupOutcome{Text: i18n.Say("%s was removed.", nameOfServer(q.state.Servers[at-1]))}
 		return end, q.c.setup.change(func(s *setupState) {
 			s.Servers = slices.Delete(slices.Clone(q.state.Servers), int(at-1), int(at))
 			s.Report = nil
@@ -177,7 +177,7 @@ func prepareSystem(q *setupRequest) (setupWork, error) {
 		if err != nil {
 			return setupOutcome{}, err
 		}
-		end := setupOutcome{Outcome: kit.Outcome{Text: kit.SettingsChanged, Facts: kit.WarningFacts(res.Warnings)}, advances: true}
+		end := setupOutcome{Text: kit.SettingsChanged, Facts: kit.WarningFacts(res.Warnings), advances: true}
 		return end, q.c.setup.change(func(s *setupState) { s.Settings, s.Report = settings, nil })
 	}, nil
 }
@@ -204,7 +204,7 @@ func prepareSAN(q *setupRequest) (setupWork, error) {
 		if _, err := q.prepareServers(ctx, r); err != nil {
 			return setupOutcome{}, err
 		}
-		end := setupOutcome{Outcome: kit.Outcome{Text: i18n.Say("All servers are logged in.")}, advances: len(r.Portals) == 0}
+		end := setupOutcome{Text: i18n.Say("All servers are logged in."), advances: len(r.Portals) == 0}
 		return end, q.c.setup.change(func(s *setupState) { s.Portals, s.Report = r.Portals, nil })
 	}, nil
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -89,9 +90,7 @@ func TestWizards(t *testing.T) {
 				t.Fatalf("first page of the wizard has status %d, want 200 and a button:\n%s", status, text)
 			}
 			give := url.Values{"do": {test.name}, "step": {"check"}}
-			for name, values := range test.give {
-				give[name] = values
-			}
+			maps.Copy(give, test.give)
 			text := send(t, b, s.URL+"/wizard", give)
 			if !strings.Contains(text, test.confirm) || len(f.asked) > 0 {
 				t.Fatalf("confirmation page: want %q and no requests, got requests %q and:\n%s", test.confirm, f.asked, text)

@@ -27,10 +27,8 @@ func Mount(folder string, images []protection.Image) (unmount func() error, err 
 	root := &fs.Inode{}
 	server, err := fs.Mount(folder, root, &fs.Options{
 		// Other users, such as VMs, have access only through a descriptor that this user has opened.
-		MountOptions: fuse.MountOptions{
-			FsName: "point", Name: "quorate-backup", DirectMount: true, AllowOther: os.Geteuid() == 0,
-			Options: []string{"ro", "default_permissions"}, MaxWrite: 1 << 20,
-		},
+		FsName: "point", Name: "quorate-backup", DirectMount: true, AllowOther: os.Geteuid() == 0,
+		Options: []string{"ro", "default_permissions"}, MaxWrite: 1 << 20,
 		UID: uint32(os.Geteuid()), GID: uint32(os.Getegid()),
 		OnAdd: func(ctx context.Context) {
 			for _, image := range images {

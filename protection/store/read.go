@@ -41,7 +41,7 @@ func openPoint(j *job, d dir, r Reading, wanted func(name string) bool) (p *read
 		return nil, err
 	}
 	for range openTries {
-		p = &reader{chains: chains{job: j, dir: d}}
+		p = &reader{job: j, dir: d}
 		if err = p.open(r, wanted); err == nil {
 			return p, nil
 		}

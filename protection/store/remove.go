@@ -155,8 +155,7 @@ func (d dir) collect(j *job, noHoles bool) (retained map[string]error, errs erro
 		return nil, err
 	}
 	retained = map[string]error{}
-	for i := len(all) - 1; i >= 0; i-- {
-		p := all[i]
+	for i, p := range slices.Backward(all) {
 		if !p.removed {
 			continue
 		}

@@ -117,7 +117,7 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{chains: chains{job: j, dir: machine}, folder: unfinishedPrefix + rand.Text(), encrypt: encrypt, known: map[string]sums{}}
+	d := &draft{job: j, dir: machine, folder: unfinishedPrefix + rand.Text(), encrypt: encrypt, known: map[string]sums{}}
 	d.compress, d.point = r.Compress, protection.Point{
 		Format: format, Machine: r.Machine, ID: r.ID, UUID: r.UUID, Name: r.Name, Sequence: 1, Key: encrypt.id(),
 		HoldUntil: r.HoldUntil.UTC(), Labels: maps.Clone(r.Labels), Checksums: map[string]string{},

@@ -75,7 +75,7 @@ func (c *copier) read(ctx context.Context, free <-chan []byte, chunks chan<- chu
 	defer close(chunks)
 	for _, e := range c.plan.extents {
 		for at := e.Offset; at < e.End(); at += readSize {
-			next := chunk{Extent: protection.Extent{Offset: at, Length: min(readSize, e.End()-at)}}
+			next := chunk{Offset: at, Length: min(readSize, e.End()-at)}
 			select {
 			case <-ctx.Done():
 				return

@@ -55,7 +55,7 @@ func (d *draft) plan(disks []protection.Disk) (plans []diskPlan, err error) {
 func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
 	before, _ := d.parent.Disk(disk.Name())
 	p := diskPlan{
-		from: disk, PointDisk: protection.PointDisk{Name: disk.Name(), Size: disk.Size(), File: before.File, Method: protection.Full},
+		from: disk, Name: disk.Name(), Size: disk.Size(), File: before.File, Method: protection.Full,
 	}
 	// A disk never shrinks within a chain, so that no merge brings back truncated data.
 	if known := d.known[p.Name]; known != nil && p.Size >= before.Size {

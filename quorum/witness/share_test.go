@@ -67,7 +67,7 @@ func (e *export) mount(t *testing.T) *client {
 	c := &client{e: e, dir: t.TempDir()}
 	root := &fs.LoopbackRoot{Path: e.dir}
 	root.RootNode = &clientNode{&fs.LoopbackNode{RootData: root}, c}
-	s, err := fs.Mount(c.dir, root.RootNode, &fs.Options{MountOptions: fuse.MountOptions{EnableLocks: true, DirectMountStrict: true}})
+	s, err := fs.Mount(c.dir, root.RootNode, &fs.Options{EnableLocks: true, DirectMountStrict: true})
 	if err != nil {
 		t.Skip("no file system can be mounted here: ", err)
 	}
@@ -224,7 +224,7 @@ func (c *client) host(t *testing.T, id uint64, leader *atomic.Uint64, begun chan
 			return quorum.Situation{Self: id, Leader: leader.Load(), Wanted: true}
 		},
 		Start: func(h Hosted) (Instance, error) {
-			v := &logged{voter: voter{Hosted: h, done: make(chan struct{})}}
+			v := &logged{Hosted: h, done: make(chan struct{})}
 			j, kept, err := journal.Open(ctxb, h.Device, h.Journal)
 			if errors.Is(err, journal.ErrForeign) {
 				j, err = journal.Create(ctxb, h.Device, h.Journal, nil)

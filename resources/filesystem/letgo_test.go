@@ -22,7 +22,7 @@ func TestOnlyClientsWithOpenFilesAreExpired(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(dir, "states"), []byte(states), 0o600))
 		must(t, os.WriteFile(filepath.Join(dir, "ctl"), nil, 0o600))
 	}
-	s, m := nfsServer{control: nfsd, caches: nfsd}, &mount{at: "/srv/files", loopDevice: loopDevice{major: 7, minor: 10}}
+	s, m := nfsServer{control: nfsd, caches: nfsd}, &mount{at: "/srv/files", major: 7, minor: 10}
 	flush := filepath.Join(nfsd, "nfsd.fh", "flush")
 	must(t, os.MkdirAll(filepath.Dir(flush), 0o700))
 	must(t, os.WriteFile(flush, []byte("1799999999\n"), 0o600))

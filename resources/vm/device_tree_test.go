@@ -50,7 +50,7 @@ func newHotVM(t *testing.T, revision int, seed uint64) *hotVM {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
 	inNamespace(t)
-	check(t, netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "lan"}}))
+	check(t, netlink.LinkAdd(&netlink.Bridge{Name: "lan"}))
 	host, err := vm.NewHost(vm.Options{RunDir: runDir(t), Accel: vm.AccelTCG, Bridges: func(name string) (string, error) { return name, nil }})
 	check(t, err)
 	root := t.TempDir()

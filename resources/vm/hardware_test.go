@@ -107,7 +107,7 @@ func TestWindowsHardware(t *testing.T) {
 		t.Fatal(err)
 	}
 	inNamespace(t)
-	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "clients"}}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Bridge{Name: "clients"}); err != nil {
 		t.Fatal(err)
 	}
 	h, err := vm.NewHost(vm.Options{RunDir: runDir(t), Accel: vm.AccelTCG, Bridges: func(string) (string, error) { return "clients", nil }})

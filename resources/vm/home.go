@@ -150,7 +150,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 // tree describes the copy of the old directory's contents into a directory.
 func (h *Home) tree(to string) *treecopy.Tree {
 	return &treecopy.Tree{
-		Pace: treecopy.Pace{Bandwidth: h.Bandwidth, Copied: h.Copied}, From: h.from, To: to,
+		Bandwidth: h.Bandwidth, Copied: h.Copied, From: h.from, To: to,
 		Skip: func(rel string, d fs.DirEntry) bool { return rel == moveMark || durable.IsTemporary(d) },
 	}
 }

@@ -397,7 +397,7 @@ func TestNICHotplug(t *testing.T) {
 		t.Skip("no /dev/net/tun here")
 	}
 	for _, name := range []string{"lan", "backup"} {
-		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
+		if err := netlink.LinkAdd(&netlink.Bridge{Name: name}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -21,16 +21,16 @@ func readMAC(text string) string {
 	if n := len(groups); n != 1 && n != 2 && n != 3 && n != 6 {
 		return text
 	}
-	digits := ""
+	var digits strings.Builder
 	for _, group := range groups {
-		digits += strings.Repeat("0", max(0, 12/len(groups)-len(group))) + strings.ToLower(group) // 0:c:29:1:2:3 has no leading zeros
+		digits.WriteString(strings.Repeat("0", max(0, 12/len(groups)-len(group))) + strings.ToLower(group)) // 0:c:29:1:2:3 has no leading zeros
 	}
-	if len(digits) != 12 || strings.Trim(digits, "0123456789abcdef") != "" || len(groups) == 1 && len(groups[0]) != 12 {
+	if len(digits.String()) != 12 || strings.Trim(digits.String(), "0123456789abcdef") != "" || len(groups) == 1 && len(groups[0]) != 12 {
 		return text
 	}
 	var pairs []string
 	for i := 0; i < 12; i += 2 {
-		pairs = append(pairs, digits[i:i+2])
+		pairs = append(pairs, digits.String()[i:i+2])
 	}
 	return strings.Join(pairs, ":")
 }

@@ -93,7 +93,7 @@ func (r *resetDrive) InsertMedium(_ context.Context, _, node string) error {
 func TestISOIsChangedWhileTheGuestResetsItsController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for commands := range 3 {
-			r := &resetDrive{Drive: qmp.Drive{Medium: qmp.BlockNode{Name: "iso"}}, commandsUntilReset: commands}
+			r := &resetDrive{Medium: qmp.BlockNode{Name: "iso"}, commandsUntilReset: commands}
 			if err := exchange(t.Context(), r, r.Drive, "iso-2", false); err != nil || r.Open || r.Medium.Name != "iso-2" {
 				t.Errorf("exchange with a reset after %d commands = %v, %+v; want iso-2 in a closed drive", commands, err, r.Drive)
 			}

@@ -204,7 +204,7 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 			if d.Format != "raw" {
 				file = strings.TrimSuffix(file, filepath.Ext(file)) + ".raw"
 			}
-			annex := Place{Settings: Settings{Disks: disks}, Folder: p.Folder}.relocated(d.Path, p.Keeps)
+			annex := Place{Disks: disks, Folder: p.Folder}.relocated(d.Path, p.Keeps)
 			names[d.Path] = filepath.Join(annex, name(file, "disk"+strconv.Itoa(i)+".raw"))
 			d.Path = names[d.Path]
 			d.Format = "raw"

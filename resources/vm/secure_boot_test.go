@@ -48,7 +48,7 @@ func TestFirmwareAcceptsChangedVariables(t *testing.T) {
 	check(k.Write(initrd, minivm.Initrd{Script: firmwareScript}))
 	check(k.SignedDisk(t.Context(), cache, image, initrd))
 	inNamespace(t)
-	check(netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "clients"}}))
+	check(netlink.LinkAdd(&netlink.Bridge{Name: "clients"}))
 	h, err := vm.NewHost(vm.Options{RunDir: runDir(t), Accel: vm.AccelTCG, Bridges: func(string) (string, error) { return "clients", nil }})
 	check(err)
 	_, err = vm.Create(t.Context(), dir, vm.Spec{

@@ -69,7 +69,7 @@ func TestNICs(t *testing.T) {
 	if _, err := os.Stat("/dev/net/tun"); err != nil {
 		t.Skip("no /dev/net/tun here")
 	}
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "clients"}}
+	bridge := &netlink.Bridge{Name: "clients"}
 	if err := netlink.LinkAdd(bridge); err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func offersNoReset(t *testing.T, m *vm.Machine) {
 // replugs moves a running VM's two NICs to another bridge.
 func replugs(t *testing.T, h *vm.Host) {
 	t.Helper()
-	other := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "other"}}
+	other := &netlink.Bridge{Name: "other"}
 	if err := netlink.LinkAdd(other); err != nil {
 		t.Fatal(err)
 	}

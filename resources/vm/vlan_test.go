@@ -26,7 +26,7 @@ func TestNICInAVLAN(t *testing.T) {
 	if _, err := os.Stat("/dev/net/tun"); err != nil {
 		t.Skip("no /dev/net/tun here")
 	}
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "clients"}}
+	bridge := &netlink.Bridge{Name: "clients"}
 	if err := netlink.LinkAdd(bridge); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,12 +92,7 @@ func Start(t testing.TB, o Options) *Browser {
 }
 
 func allowed(hosts []string, host string) bool {
-	for _, h := range hosts {
-		if h == host {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(hosts, host)
 }
 
 func (b *Browser) do(what string, steps ...chromedp.Action[chromedp.Void]) {

@@ -90,7 +90,7 @@ const imageVM = "image"
 func (h *history) created(vm string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.disks.sightings[vm] = []sighting{{Report: rig.Report{Kind: rig.Booted}, at: h.nowLocked(), node: "its image"}}
+	h.disks.sightings[vm] = []sighting{{Kind: rig.Booted, at: h.nowLocked(), node: "its image"}}
 	h.disks.judged[vm] = 1
 }
 

@@ -362,15 +362,16 @@ func (r *run) count(name string, status int) {
 func (r *run) summary() string {
 	r.history.mu.Lock()
 	defer r.history.mu.Unlock()
-	text := fmt.Sprintf("seed %d: %d acknowledged writes; %d ended VM processes, of which %d were needless kills; commands by exit status:",
-		r.seed, r.history.disks.writes, r.history.kills.judged, r.history.kills.needless)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("seed %d: %d acknowledged writes; %d ended VM processes, of which %d were needless kills; commands by exit status:",
+		r.seed, r.history.disks.writes, r.history.kills.judged, r.history.kills.needless))
 	for _, name := range slices.Sorted(maps.Keys(r.statuses)) {
-		text += fmt.Sprintf("\n%-20s", name)
+		text.WriteString(fmt.Sprintf("\n%-20s", name))
 		for _, status := range slices.Sorted(maps.Keys(r.statuses[name])) {
-			text += fmt.Sprintf(" %4d × %-3d", r.statuses[name][status], status)
+			text.WriteString(fmt.Sprintf(" %4d × %-3d", r.statuses[name][status], status))
 		}
 	}
-	return text
+	return text.String()
 }
 
 // saveLogs copies the cluster's events and the daemons' logs out of the lab.

@@ -54,7 +54,7 @@ var releaseSuites = []suite{
 
 // selectSuites returns the named suites in the order of the names, which commas may separate.
 func selectSuites(suites []suite, names []string) (selected []suite, err error) {
-	for _, name := range strings.Fields(strings.ReplaceAll(strings.Join(names, " "), ",", " ")) {
+	for name := range strings.FieldsSeq(strings.ReplaceAll(strings.Join(names, " "), ",", " ")) {
 		isNamed := func(s suite) bool { return strings.HasPrefix(s.name+"-", strings.ToLower(name)+"-") }
 		if !slices.ContainsFunc(suites, isNamed) {
 			return nil, fmt.Errorf("there is no suite %q; `make test-release TABLE=1` lists them", name)

@@ -18,8 +18,8 @@ const (
 func (l *Lab) LimitLink(node, network string, rate uint64) error {
 	return l.port(node, network, func(h *netlink.Handle, p netlink.Link) error {
 		err := h.QdiscReplace(&netlink.Tbf{
-			QdiscAttrs: netlink.QdiscAttrs{LinkIndex: p.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT},
-			Rate:       rate, Buffer: netlink.Xmittime(rate, linkBurst), Limit: linkQueue,
+			LinkIndex: p.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT,
+			Rate: rate, Buffer: netlink.Xmittime(rate, linkBurst), Limit: linkQueue,
 		})
 		if err != nil {
 			return fmt.Errorf("limit network %s to %s (tbf): %w", network, node, err)

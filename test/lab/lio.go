@@ -23,7 +23,7 @@ const (
 
 // bridgeTap bridges the SAN's link to the VM's NIC.
 func bridgeTap(h *netlink.Handle, uplink string) error {
-	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: lioBridge}}
+	br := &netlink.Bridge{Name: lioBridge}
 	if err := h.LinkAdd(br); err != nil {
 		return err
 	}

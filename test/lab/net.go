@@ -53,7 +53,7 @@ func (l *Lab) startSwitch(ctx context.Context) error {
 		}
 		defer h.Close()
 		for _, n := range l.networks() {
-			b := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridge(n)}}
+			b := &netlink.Bridge{Name: bridge(n)}
 			if err := h.LinkAdd(b); err != nil {
 				return fmt.Errorf("make the bridge of network %s: %w", n, err)
 			}
@@ -81,7 +81,7 @@ func (l *Lab) plug(boxName string, pid int, network, inner string, mac net.Hardw
 		}
 	}
 	v := &netlink.Veth{
-		LinkAttrs: netlink.LinkAttrs{Name: name}, PeerName: inner, PeerHardwareAddr: mac, PeerNamespace: netlink.NsPid(pid),
+		Name: name, PeerName: inner, PeerHardwareAddr: mac, PeerNamespace: netlink.NsPid(pid),
 	}
 	if err := h.LinkAdd(v); err != nil {
 		return fmt.Errorf("connect %s to network %s: %w", boxName, network, err)
@@ -116,8 +116,7 @@ func (l *Lab) unplug(boxName, network string) error {
 	}
 	defer h.Close()
 	p, err := h.LinkByName(port(boxName, network))
-	var none netlink.LinkNotFoundError
-	if errors.As(err, &none) {
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
 		return nil
 	}
 	if err != nil {

@@ -74,7 +74,7 @@ func (l *Lab) connect(node string, i, pid int) error {
 		return err
 	}
 	// An explicit MAC address keeps the bridge's address from changing when taps are added.
-	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: guestBridge, HardwareAddr: uplink.Attrs().HardwareAddr}}
+	br := &netlink.Bridge{Name: guestBridge, HardwareAddr: uplink.Attrs().HardwareAddr}
 	if err := h.LinkAdd(br); err != nil {
 		return fmt.Errorf("make %s: %w", guestBridge, err)
 	}

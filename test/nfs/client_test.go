@@ -46,7 +46,7 @@ func newClient(t *testing.T, number int, hostname string) *client {
 	bridge, err := theBridge(c.server)
 	must(t, err)
 	v := &netlink.Veth{
-		LinkAttrs: netlink.LinkAttrs{Name: c.cable, MasterIndex: bridge.Attrs().Index}, PeerName: "eth0", PeerNamespace: netlink.NsFd(int(ns)),
+		Name: c.cable, MasterIndex: bridge.Attrs().Index, PeerName: "eth0", PeerNamespace: netlink.NsFd(int(ns)),
 	}
 	must(t, netlink.LinkAdd(v))
 	must(t, addressed(c.cable, ""))
@@ -62,7 +62,7 @@ func theBridge(address string) (netlink.Link, error) {
 	if l, err := netlink.LinkByName(name); err == nil {
 		return l, nil
 	}
-	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: name}}); err != nil {
+	if err := netlink.LinkAdd(&netlink.Bridge{Name: name}); err != nil {
 		return nil, err
 	}
 	if err := addressed(name, address); err != nil {

@@ -97,7 +97,7 @@ func cluster(t *testing.T) {
 	}
 	set(t, "/etc/quorate/enroll.key", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n")
 	set(t, "/etc/quorate/clusterd.yaml", "profile: wan\n") // an emulated server responds slowly
-	must(t, netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "s1"}, PeerName: "s2"}))
+	must(t, netlink.LinkAdd(&netlink.Veth{Name: "s1", PeerName: "s2"}))
 	a, b := boot(t, s, 1), boot(t, s, 2)
 	must(t, opened(t, a.path).Close())
 	for _, n := range []*node{a, b} {

@@ -55,7 +55,7 @@ func TestSoakLoad(t *testing.T) {
 	if now, state, e := s.MustStatus("s2").Owner(); now != owner || e != epoch || state != "online" {
 		s.Fatalf("the VM is %s on %s at epoch %d, want online on %s at epoch %d", state, now, e, owner, epoch)
 	}
-	for _, line := range strings.Split(s.Must("s1", "events", "-o", "json"), "\n") {
+	for line := range strings.SplitSeq(s.Must("s1", "events", "-o", "json"), "\n") {
 		var e struct{ Kind, Text string }
 		if json.Unmarshal([]byte(line), &e) == nil && (e.Kind == "node-down" || e.Kind == "group-moved" || e.Kind == "node-unmonitored") {
 			s.Fatalf("unexpected events: %s", e.Text)

@@ -91,7 +91,7 @@ func removeNamespace(t *testing.T) {
 // killOthers kills the emulators and the targets: nothing else runs in the namespace, except the test.
 func killOthers(t *testing.T) {
 	await(t, "the end of the bed's processes", func() (err error) {
-		for _, field := range strings.Fields(local(t, "ip", "netns", "pids", namespace)) {
+		for field := range strings.FieldsSeq(local(t, "ip", "netns", "pids", namespace)) {
 			if pid, _ := strconv.Atoi(field); pid > 0 && pid != os.Getpid() && syscall.Kill(pid, syscall.SIGKILL) == nil {
 				err = fmt.Errorf("process %d was still there", pid)
 			}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
@@ -43,11 +44,11 @@ func (c *acknowledgedCheck) acknowledged(by *clusterd, id uint64) {
 // majority last followed that leader must be in its database.
 func (c *acknowledgedCheck) decides(by *clusterd, applied uint64, followed time.Duration) {
 	acks := c.acks[by.incarnation]
-	for i := len(acks) - 1; i >= 0; i-- {
-		if acks[i].when+slack < followed {
-			if acks[i].index > applied {
+	for _, ack := range slices.Backward(acks) {
+		if ack.when+slack < followed {
+			if ack.index > applied {
 				c.w.fail("acknowledged", "%s makes decisions with entries applied up to %d, but entry %d was acknowledged at %v",
-					by.n.name, applied, acks[i].index, acks[i].when)
+					by.n.name, applied, ack.index, ack.when)
 			}
 			return
 		}

@@ -403,8 +403,7 @@ func (a *admin) modeOnShare(c *clusterd, m pb.QuorumMode) {
 	}
 	_, err := c.propose(a.w.quorumSet(m, folder))
 	a.w.tell("admin", "sets quorum to %s in %s, at %s: %v", cluster.ModeOf(m), folder, c.n.name, err)
-	var refused *refusedError
-	if errors.As(err, &refused) {
+	if _, ok := errors.AsType[*refusedError](err); ok {
 		_ = share.Remove(ctx)
 	}
 }

@@ -86,7 +86,7 @@ func (c *clusterd) start() {
 	}
 	db := newReplica(c.w, c.incarnation, c.n.name)
 	c.db = db.db
-	c.v, err = c.startVoter(consensus.VoterConfig{CoreConfig: consensus.CoreConfig{ID: c.n.id, Log: log, State: state, Guard: guardTicks}},
+	c.v, err = c.startVoter(consensus.VoterConfig{ID: c.n.id, Log: log, State: state, Guard: guardTicks},
 		db, c.observe)
 	if err != nil {
 		c.w.fail("log", "%s cannot start: %v", c.n.name, err)
@@ -374,7 +374,7 @@ func (c *clusterd) change(term uint64, step []quorum.Change) {
 	}
 	cc := &raftpb.ConfChangeV2{}
 	for _, ch := range step {
-		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: types[ch.Kind].Enum(), NodeId: proto.Uint64(ch.ID)})
+		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: types[ch.Kind].Enum(), NodeId: new(ch.ID)})
 	}
 	v := c.leader()
 	over := false

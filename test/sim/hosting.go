@@ -146,9 +146,10 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 		guard = 0
 	}
 	db := newReplica(c.w, c.incarnation, fmt.Sprintf("witness on %s", c.n.name))
-	v, err := c.startVoter(consensus.VoterConfig{Generation: w.Generation, Silent: w.Silent, CoreConfig: consensus.CoreConfig{
+	v, err := c.startVoter(consensus.VoterConfig{
+		Generation: w.Generation, Silent: w.Silent,
 		ID: h.voter, Log: log, State: state, Guard: guard, Witness: true, Host: c.n.id, Confirm: w.Confirm,
-	}}, db, c.observe)
+	}, db, c.observe)
 	if err != nil {
 		return nil, err
 	}

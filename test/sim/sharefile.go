@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -178,9 +179,7 @@ func (d *shareLogFile) Flush(ctx context.Context) error {
 	m, e := d.m, d.m.s.w.e
 	for {
 		sent := map[int64][]byte{}
-		for b, v := range m.pending[d.f] {
-			sent[b] = v
-		}
+		maps.Copy(sent, m.pending[d.f])
 		boot := 0
 		wrote := func() error {
 			if d.f.gone {

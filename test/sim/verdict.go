@@ -79,7 +79,7 @@ func (c *clusterd) reportChecks() bool {
 
 // reportChecks is a fake of the peer's checker, and of how site.Watch records its results.
 func (p *peerSite) reportChecks(c *clusterd) {
-	news := &pb.ReplicaChecks{Peer: peerName, PeerChecks: proto.Bool(true), Machines: map[string]*pb.ReplicaCheck{}}
+	news := &pb.ReplicaChecks{Peer: peerName, PeerChecks: new(true), Machines: map[string]*pb.ReplicaCheck{}}
 	for name, theirs := range p.db.State().Replicas {
 		if theirs.Point != nil && c.db.State().Replicas[name].GetCheck() == nil {
 			news.Machines[name] = &pb.ReplicaCheck{Generation: theirs.Generation}

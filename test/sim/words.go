@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -33,18 +34,19 @@ func (s storyCore) Check(e zapcore.Entry, c *zapcore.CheckedEntry) *zapcore.Chec
 
 // Write implements zapcore.Core.
 func (s storyCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	text := e.Message
+	var text strings.Builder
+	text.WriteString(e.Message)
 	for _, f := range fields {
 		switch {
 		case f.Type == zapcore.StringType:
-			text += fmt.Sprintf(" %s=%q", f.Key, f.String)
+			text.WriteString(fmt.Sprintf(" %s=%q", f.Key, f.String))
 		case f.Interface != nil:
-			text += fmt.Sprintf(" %s=%v", f.Key, f.Interface)
+			text.WriteString(fmt.Sprintf(" %s=%v", f.Key, f.Interface))
 		default:
-			text += fmt.Sprintf(" %s=%d", f.Key, f.Integer)
+			text.WriteString(fmt.Sprintf(" %s=%d", f.Key, f.Integer))
 		}
 	}
-	s.n.w.tell(s.n.name, "%s", text)
+	s.n.w.tell(s.n.name, "%s", text.String())
 	return nil
 }
 

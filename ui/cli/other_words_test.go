@@ -33,7 +33,7 @@ func TestLongListsOfCommandsAreGrouped(t *testing.T) {
 			}
 		}
 		for _, g := range groups {
-			for _, name := range strings.Fields(g.commands) {
+			for name := range strings.FieldsSeq(g.commands) {
 				if !slices.Contains(names, name) {
 					t.Errorf("helpGroups has %q under %q, which is not a command of %s", name, g.title, cmd.CommandPath())
 				}
@@ -54,7 +54,7 @@ func TestEveryOtherWordNamesItsCommand(t *testing.T) {
 			if cmd := byPath[path]; cmd == nil || flag != "" && cmd.Flags().Lookup(flag) == nil {
 				t.Errorf("otherWords names `clusterctl %s`, which does not exist", meant)
 			}
-			for _, word := range strings.Fields(words) {
+			for word := range strings.FieldsSeq(words) {
 				r := f.run(t, append(strings.Fields(parent), word)...)
 				if seen[word] || r.status != 2 || !strings.Contains(r.err, "`clusterctl "+meant+"`") {
 					t.Errorf("clusterctl %s %s: %+v, listed twice: %v; want status 2 and `clusterctl %s`", parent, word, r, seen[word], meant)

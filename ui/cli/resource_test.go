@@ -96,7 +96,7 @@ func TestResourcesAreSetAsTheFlagsSay(t *testing.T) {
 	want := &apipb.ResourceSetRequest{
 		Group: "shop", Name: "web", Settings: map[string]string{"check": "", "start": "/bin/web -x a=b &"},
 		Needs:    &apipb.Needs{All: []string{"ip", "db1|db2"}},
-		Restarts: proto.Int32(0), TimeoutMs: proto.Int64(10000), Stays: proto.Bool(true), Wait: true,
+		Restarts: proto.Int32(0), TimeoutMs: proto.Int64(10000), Stays: new(true), Wait: true,
 	}
 	if !proto.Equal(f.resource, want) {
 		t.Errorf("resource set sent %v, want %v", f.resource, want)

@@ -27,7 +27,7 @@ func explainArgErrors(cmd *cobra.Command) {
 		if err == nil {
 			return nil
 		}
-		for n := len(args) - 1; n >= 0; n-- {
+		for n := range slices.Backward(args) {
 			if check(cmd, args[:n]) == nil {
 				return extraArgError(args, n)
 			}

@@ -201,8 +201,7 @@ func TestUnitIsGone(t *testing.T) {
 		h, d := hangingDevice(t)
 		command := func() error {
 			_, err := scsi.Run(context.Background(), d, "WRITE (16)", scsi.Command{CDB: []byte{0x8a}})
-			var ua *disk.AttentionError
-			if errors.As(err, &ua) {
+			if _, ok := errors.AsType[*disk.AttentionError](err); ok {
 				_, err = scsi.Run(context.Background(), d, "WRITE (16)", scsi.Command{CDB: []byte{0x8a}})
 			}
 			return err

@@ -88,7 +88,7 @@ func slowBacking(t *testing.T, link string, size int, f *slowFile) *slowFile {
 	root := &fs.Inode{}
 	f.data = make([]byte, size)
 	server, err := fs.Mount(dir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, MaxBackground: 64, DisableReadDirPlus: true},
+		DirectMountStrict: true, MaxBackground: 64, DisableReadDirPlus: true,
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("lun", root.NewPersistentInode(ctx, f, fs.StableAttr{Mode: syscall.S_IFREG}), true)
 		},

@@ -79,7 +79,7 @@ func TestLUNsOfTheKernel(t *testing.T) {
 		}
 		return m, nil
 	}
-	list := s.withKernel(t.Context(), []Target{{IQN: "iqn.a", LUNs: []LUN{{Info: disk.Info{ID: "uuid.5"}}}}}, true)
+	list := s.withKernel(t.Context(), []Target{{IQN: "iqn.a", LUNs: []LUN{{ID: "uuid.5"}}}}, true)
 	var got []string
 	for _, l := range list[1].LUNs {
 		got = append(got, l.ID+": "+l.Holds)

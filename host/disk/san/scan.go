@@ -117,8 +117,7 @@ func retried[T any](do func() (T, error)) (T, error) {
 	var err error
 	for range attentions {
 		v, err = do()
-		var ua *disk.AttentionError
-		if !errors.As(err, &ua) {
+		if _, ok := errors.AsType[*disk.AttentionError](err); !ok {
 			break
 		}
 	}

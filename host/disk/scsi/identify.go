@@ -23,8 +23,7 @@ func Ready(ctx context.Context, t Transport) error {
 	var err error
 	for range 16 {
 		_, err = Run(ctx, t, "TEST UNIT READY", Command{CDB: make([]byte, 6)})
-		var ua *disk.AttentionError
-		if !errors.As(err, &ua) {
+		if _, ok := errors.AsType[*disk.AttentionError](err); !ok {
 			break
 		}
 	}

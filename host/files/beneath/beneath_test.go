@@ -47,7 +47,7 @@ func TestWhatIsOpened(t *testing.T) {
 			"disk sub sub/disk inside dir dir/disk up up/secret .. ../secret outside",
 		},
 	} {
-		for _, path := range strings.Fields("disk sub sub/disk inside dir dir/disk up up/secret .. ../secret outside loop loop/x pipe none") {
+		for path := range strings.FieldsSeq("disk sub sub/disk inside dir dir/disk up up/secret .. ../secret outside loop loop/x pipe none") {
 			f, err := c.open(path)
 			if want := strings.Contains(" "+c.allowed+" ", " "+path+" "); (err == nil) != want {
 				t.Errorf("%s of %s = %v, want success: %v", name, path, err, want)

@@ -47,7 +47,7 @@ func TestCopyFollowsRandomChanges(t *testing.T) {
 }
 
 func TestCopyKeepsModeAndTimeAndSkips(t *testing.T) {
-	tree := &Tree{From: t.TempDir(), To: t.TempDir(), Pace: Pace{KeepTimes: true}}
+	tree := &Tree{From: t.TempDir(), To: t.TempDir(), KeepTimes: true}
 	tree.Skip = func(rel string, _ fs.DirEntry) bool { return rel == "skipped" }
 	file, then := filepath.Join(tree.From, "file"), time.Date(2020, 1, 2, 3, 4, 6, 0, time.UTC)
 	must(t, os.WriteFile(file, []byte("data"), 0o604), os.Chtimes(file, then, then), os.MkdirAll(tree.From+"/skipped/below", 0o700))

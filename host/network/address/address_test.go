@@ -38,7 +38,7 @@ func lay(t *testing.T) *wire {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { w.here.Close(); w.there.Close() })
-	veth := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth0", PeerNamespace: netlink.NsFd(w.there)}
+	veth := &netlink.Veth{Name: "eth0", PeerName: "eth0", PeerNamespace: netlink.NsFd(w.there)}
 	check(t, netlink.LinkAdd(veth))
 	w.up("192.0.2.11/24", "2001:db8::11/64")
 	w.over(func() {

@@ -51,7 +51,7 @@ func Complete(typed *Plan, in Surroundings) (Change, Faults) {
 	if faults != nil {
 		return Change{}, faults
 	}
-	c := &completion{Surroundings: in, Change: Change{Plan: &Plan{Networks: networks}}}
+	c := &completion{Surroundings: in, Plan: &Plan{Networks: networks}}
 	var managed []*Survey
 	for _, s := range in.Servers {
 		switch {

@@ -8,14 +8,15 @@ func (v Server) SetOwnDNS(servers, domains []string) error {
 	own := resolvConfOverlay(Settings{DNSServers: servers, SearchDomains: domains}).lines
 	c, err := planChange(v.path(resolvConf), func(current file) file {
 		block := blockPattern.FindString(current.text)
-		text := block
+		var text strings.Builder
+		text.WriteString(block)
 		for _, line := range own {
 			if keyword, _, _ := strings.Cut(line, " "); strings.Contains(block, "\n"+keyword+" ") {
-				text += disabledPrefix
+				text.WriteString(disabledPrefix)
 			}
-			text += line + "\n"
+			text.WriteString(line + "\n")
 		}
-		return file{exists: true, mode: 0o644, text: text}
+		return file{exists: true, mode: 0o644, text: text.String()}
 	})
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func queryDNS(conn net.Conn) error {
 	id := binary.BigEndian.Uint16(randomBytes(2))
 	for _, question := range questions {
 		id++
-		query := dnsmessage.Message{Header: dnsmessage.Header{ID: id, RecursionDesired: true}, Questions: []dnsmessage.Question{question}}
+		query := dnsmessage.Message{ID: id, RecursionDesired: true, Questions: []dnsmessage.Question{question}}
 		request, err := query.Pack()
 		if err != nil {
 			return err

@@ -65,8 +65,7 @@ func parseAmount(text, clean string, as message.Text, least int64, bytes func(un
 		return 0, err
 	}
 	value, err := number(m[1])
-	var two *ambiguousError
-	if errors.As(err, &two) {
+	if two, ok := errors.AsType[*ambiguousError](err); ok {
 		return 0, catalog.NumberAmbiguous.Err(shortened(text), two.fraction+unit, two.whole+unit)
 	}
 	r, ok := new(big.Rat).SetString(value)

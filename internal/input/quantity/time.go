@@ -67,8 +67,7 @@ func Time(text string) (time.Duration, error) {
 		if !pointed.MatchString(value) {
 			value, err = number(value)
 		}
-		var two *ambiguousError
-		if errors.As(err, &two) {
+		if two, ok := errors.AsType[*ambiguousError](err); ok {
 			return 0, catalog.NumberAmbiguous.Err(shortened(text), two.fraction+part[2], two.whole+part[2])
 		}
 		d, bad := time.ParseDuration(value + unit.name)

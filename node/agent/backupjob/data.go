@@ -60,7 +60,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 		Machine: job.directory(), Name: job.Machine, UUID: job.UUID, ID: job.Point, Full: job.Full, Recipients: t.Recipients,
 		Compress:      job.Compress,
 		Labels:        map[string]string{LabelCluster: job.Cluster, LabelClusterID: job.ClusterID},
-		BeforePublish: job.Confirm, Pace: store.Pace{Rate: int64(t.Bandwidth), Progress: job.Progress},
+		BeforePublish: job.Confirm, Rate: int64(t.Bandwidth), Progress: job.Progress,
 	}
 	if job.Schedule != "" {
 		r.Labels[LabelSchedule] = job.Schedule

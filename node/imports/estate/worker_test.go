@@ -19,7 +19,7 @@ func TestVolumeThatIsAwayHoldsUpOnlyItsOwnVMs(t *testing.T) {
 		startAfterCopy: "[1 30s 3 30s 0 5m30s 2 5m30s]",
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m := member.New(&agent.Agent{Config: agent.Config{ID: &trust.Identity{NodeID: 1}, DB: localdb.New()}, Ctx: t.Context()})
+			m := member.New(&agent.Agent{ID: &trust.Identity{NodeID: 1}, DB: localdb.New(), Ctx: t.Context()})
 			m.DB.View(func(s *pb.State) {
 				direct := map[uint64]*pb.VolumeStatus{1: {State: "direct"}}
 				s.Volumes = map[string]*pb.Volume{"away": {}, "gone": {}, "here": {Status: direct}}

@@ -13,10 +13,8 @@ import (
 // describeDisks makes the VM for disks that were named without a description. If they are those of a Hyper-V VM whose settings are
 // next to them, it is that VM.
 func (i *importer) describeDisks() error {
-	for _, g := range i.disks {
-		if i.findSettings(g) {
-			return nil
-		}
+	if slices.ContainsFunc(i.disks, i.findSettings) {
+		return nil
 	}
 	if err := i.checkDistinctDisks(); err != nil {
 		return err

@@ -38,8 +38,7 @@ type Node struct {
 
 // explainDialError adds a remedy to the error of a failed connection attempt.
 func explainDialError(err error) error {
-	var unknown *net.DNSError
-	if errors.As(err, &unknown) {
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return fmt.Errorf("%w: use the address of the server, or add its name to DNS or /etc/hosts", err)
 	}
 	return fmt.Errorf("%w: is clusterd running there?", err)

@@ -30,8 +30,7 @@ func WithErrorCode(err error) error {
 		}
 		return out
 	}
-	var q *localdb.QuorumError
-	if errors.As(err, &q) {
+	if q, ok := errors.AsType[*localdb.QuorumError](err); ok {
 		ce = connect.NewError(connect.CodeUnavailable, err)
 		if d, derr := connect.NewErrorDetail(&apipb.QuorumLost{
 			Have: int32(q.Have), Needed: int32(q.Needed), Total: int32(q.Total),
@@ -40,8 +39,7 @@ func WithErrorCode(err error) error {
 		}
 		return ce
 	}
-	var r *localdb.RefusedError
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*localdb.RefusedError](err); ok {
 		return connect.NewError(refusalCodes[r.Code], err)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -23,7 +23,7 @@ func TestErrorsHaveDistinctCodes(t *testing.T) {
 		"not there":         {refused(pb.Code_CODE_NOT_FOUND), connect.CodeNotFound, "no"},
 		"not in this state": {fmt.Errorf("start: %w", refused(pb.Code_CODE_REFUSED)), connect.CodeFailedPrecondition, "start: no"},
 		"no quorum": {
-			&localdb.QuorumError{Votes: localdb.Votes{Have: 1, Needed: 2, Total: 3}}, connect.CodeUnavailable,
+			&localdb.QuorumError{Have: 1, Needed: 2, Total: 3}, connect.CodeUnavailable,
 			"1 of 3 votes are present, 2 are needed",
 		},
 		"late": {context.DeadlineExceeded, connect.CodeDeadlineExceeded, ""},
@@ -40,7 +40,7 @@ func TestErrorsHaveDistinctCodes(t *testing.T) {
 		}
 	}
 	var ce *connect.Error
-	errors.As(WithErrorCode(&localdb.QuorumError{Votes: localdb.Votes{Have: 1, Needed: 2, Total: 3}}), &ce)
+	errors.As(WithErrorCode(&localdb.QuorumError{Have: 1, Needed: 2, Total: 3}), &ce)
 	if len(ce.Details()) != 1 {
 		t.Errorf("a QuorumError has %d details, want one with the votes", len(ce.Details()))
 	}

@@ -36,7 +36,6 @@ func verdictf(format string, a ...any) error { return verdict(fmt.Sprintf(format
 // failCheck completes a check that ended with an error. The check's advice is kept only if the target
 // misbehaved. It returns the reason why the cluster cannot use the LUN.
 func failCheck(c *apipb.Check, err error, unfit string) string {
-	var v verdict
 	c.Result, c.Text = Failed, oneLine(err)
 	if errors.Is(err, errTaken) {
 		c.Result = Skipped
@@ -44,7 +43,7 @@ func failCheck(c *apipb.Check, err error, unfit string) string {
 		c.Advice = ""
 		return "it is in use"
 	}
-	if errors.As(err, &v) {
+	if _, ok := errors.AsType[verdict](err); ok {
 		return unfit
 	}
 	c.Text = "the test could not be finished: " + c.Text

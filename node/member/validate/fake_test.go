@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/host/disk"
@@ -255,8 +254,8 @@ func (f *fake) ProbeLun(ctx context.Context, q *apipb.ProbeLunRequest) (*apipb.P
 			res.Reservations = true
 			res.Persist = true
 			res.PreemptAbort = true
-			res.TaskAborted = proto.Bool(true)
-			res.WriteCache, res.Fua = proto.Bool(true), proto.Bool(true)
+			res.TaskAborted = new(true)
+			res.WriteCache, res.Fua = new(true), new(true)
 			return err
 		}
 		return nil

@@ -29,9 +29,8 @@ func (r *run) checkSessions(ctx context.Context, t tester) {
 		if rpcerr.HasReason(err, rpcerr.UnknownStep) {
 			continue
 		}
-		var fromTarget targetError
 		tested = true
-		if errors.As(err, &fromTarget) {
+		if fromTarget, ok := errors.AsType[targetError](err); ok {
 			refused = append(refused, fmt.Sprintf("%s cannot log in under the iSCSI name of %s: %s", n.Name, next.Name, oneLine(fromTarget)))
 		} else if err != nil {
 			refused = append(refused, "the test could not be finished: "+oneLine(err))

@@ -145,8 +145,7 @@ func post(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 		req.Header.Set("Authorization", "Bearer "+t.Secret)
 	}
 	res, err := client.Do(req)
-	var failed *url.Error
-	if errors.As(err, &failed) { // unwrap it, because it contains the URL, which may be secret
+	if failed, ok := errors.AsType[*url.Error](err); ok { // unwrap it, because it contains the URL, which may be secret
 		err = failed.Err
 	}
 	if err != nil {

@@ -89,9 +89,11 @@ func (s *sampler) ownVMs() map[string]ownVM {
 			if g.Owner != s.m.ID.NodeID || g.Type != cluster.TypeVM {
 				continue
 			}
-			vm := ownVM{migrating: g.Migration != nil, volumes: cluster.VolumesOf(g)}
-			vm.backup = cluster.CaptureOpen(g)
-			vm.moving = g.StorageMove.GetBegun() && g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING
+			vm := ownVM{
+				migrating: g.Migration != nil, volumes: cluster.VolumesOf(g),
+				backup: cluster.CaptureOpen(g),
+				moving: g.StorageMove.GetBegun() && g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING,
+			}
 			if vm.moving {
 				vm.volumes = append(vm.volumes, g.StorageMove.To)
 			}

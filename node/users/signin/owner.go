@@ -19,7 +19,7 @@ func (s *Service) ConfirmOwner(ctx context.Context, m *member.Member, user, pass
 	if account.SecondFactor == nil {
 		return catalog.OwnerWithoutSecondFactor.Err(user)
 	}
-	t := &trial{Attempt: Attempt{Code: code}, service: s, m: m, account: account}
+	t := &trial{Code: code, service: s, m: m, account: account}
 	if !t.reserve(sessionLimit(user)) {
 		return ErrTooMany
 	}

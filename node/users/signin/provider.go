@@ -120,7 +120,7 @@ func (s *Service) FinishWithProvider(ctx context.Context, from Origin, flow oidc
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	// Wrong passwords from an address do not block this way to sign in, which has no password to guess.
-	t := &trial{Attempt: Attempt{Origin: from}, service: s, m: m}
+	t := &trial{Origin: from, service: s, m: m}
 	if !t.reserve(throttle.Limit{Key: throttle.KeyOf("provider", throttle.SourceOf(from.Address)), Failures: maxSourceFailures}) {
 		return res, ErrTooMany
 	}

@@ -224,7 +224,7 @@ func (s *Service) HashPassword(ctx context.Context, password string) (hash strin
 // ConfirmPassword checks the password of a user who is signed in, and returns a copy of the account.
 // Wrong passwords are limited too, because the session may have been stolen.
 func (s *Service) ConfirmPassword(ctx context.Context, m *member.Member, user, password string) (*pb.Account, error) {
-	t := &trial{Attempt: Attempt{Password: password}, service: s, m: m, place: "session"}
+	t := &trial{Password: password, service: s, m: m, place: "session"}
 	var directory *pb.UserDirectory
 	m.DB.View(func(state *pb.State) {
 		t.account = proto.CloneOf(state.Accounts[user])
@@ -248,7 +248,7 @@ func (s *Service) ConfirmPassword(ctx context.Context, m *member.Member, user, p
 
 // ConfirmCode checks a code of a user who is signed in, and is about to replace or remove the second factor.
 func (s *Service) ConfirmCode(ctx context.Context, m *member.Member, account *pb.Account, code string) error {
-	t := &trial{Attempt: Attempt{Code: code}, service: s, m: m, account: account}
+	t := &trial{Code: code, service: s, m: m, account: account}
 	if !t.reserve(sessionLimit(account.Name)) {
 		return ErrTooMany
 	}

@@ -48,7 +48,7 @@ func parseVMCX(data []byte) (draft, error) {
 
 // parseHyperV parses the keys below /configuration, which are the same in a .vmcx file and in XML.
 func parseHyperV(c *element) (draft, error) {
-	m := draft{Machine: Machine{Source: HyperV, Name: c.value("properties", "name"), Description: c.value("properties", "notes")}}
+	m := draft{Source: HyperV, Name: c.value("properties", "name"), Description: c.value("properties", "notes")}
 	if c.child("properties") == nil || c.child("settings", "memory") == nil {
 		return m, fmt.Errorf("%w: if it is from Hyper-V, name the .vmcx or .xml file in the directory \"Virtual Machines\"", ErrUnknown)
 	}

@@ -17,7 +17,7 @@ var domainBookkeeping = regexp.MustCompile(`^(@type|resource(/partition)?|vcpu/@
 
 // parseDomain parses libvirt's description of a VM ("Domain XML format" of its documentation).
 func parseDomain(d *element) (draft, error) {
-	m := draft{Machine: Machine{Source: "libvirt", Name: d.value("name")}}
+	m := draft{Source: "libvirt", Name: d.value("name")}
 	if arch := d.child("os", "type").attr("arch"); arch != "" && arch != "x86_64" && arch != "i686" {
 		return m, errArchitecture(arch)
 	}

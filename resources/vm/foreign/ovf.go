@@ -60,7 +60,7 @@ func parseOVF(root *element) ([]draft, error) {
 	for i, s := range systems {
 		var err error
 		if all[i], err = e.machine(s); err != nil && len(systems) > 1 {
-			all[i] = draft{Machine: Machine{Name: all[i].Name, Refusal: err.Error()}}
+			all[i] = draft{Name: all[i].Name, Refusal: err.Error()}
 			s.settle()
 		} else if err != nil {
 			return nil, err
@@ -156,10 +156,10 @@ func (e *envelope) leaveUnused(m *draft, files, disks []*element) {
 
 // machine reads one VM.
 func (e *envelope) machine(s ovfSystem) (draft, error) {
-	m := draft{Machine: Machine{
+	m := draft{
 		Source: "OVF", Name: cmp.Or(s.value("Name"), s.attr("id")), FirmwareAssumed: true,
 		Description: cmp.Or(s.value("AnnotationSection", "Annotation"), s.value("Description")),
-	}}
+	}
 	os, box := s.child("OperatingSystemSection"), s.child("Machine")
 	if err := checkGuestType(os.attr("osType"), os.value("OSType"), box.attr("OSType")); err != nil {
 		return m, err

@@ -66,7 +66,7 @@ func unescapePercent(text string) string {
 
 // parseProxmox parses the settings of a VM of Proxmox VE, or the output of `qm config`.
 func parseProxmox(text []byte) (draft, error) {
-	m := draft{Machine: Machine{Source: Proxmox}}
+	m := draft{Source: Proxmox}
 	v, err := readProxmox(&m, text)
 	if err != nil {
 		return m, err

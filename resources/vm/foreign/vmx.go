@@ -65,7 +65,7 @@ func unescape(text string) string {
 
 // parseVMX parses the settings of a VMware VM.
 func parseVMX(file []byte) (draft, error) {
-	m := draft{Machine: Machine{Source: "VMware"}}
+	m := draft{Source: "VMware"}
 	v, err := readVMX(&m, file)
 	if err != nil {
 		return m, err

@@ -96,17 +96,18 @@ func (s *Source) inspect(ctx context.Context) (int64, error) {
 	if err := json.Unmarshal(said.Text, &info); err != nil {
 		return 0, fmt.Errorf("the output of qemu-img cannot be parsed: %w", err)
 	}
-	other := info.Specific.Data.DataFile
+	var other strings.Builder
+	other.WriteString(info.Specific.Data.DataFile)
 	if s.tables == nil { // the tables name only one another
-		other += info.Backing
+		other.WriteString(info.Backing)
 	}
 	for _, e := range info.Specific.Data.Extents {
 		if e.Filename != "/"+imageName && s.tables == nil && !s.isArchive(e.Filename) {
-			other += e.Filename
+			other.WriteString(e.Filename)
 		}
 	}
-	if other != "" {
-		return 0, fmt.Errorf("%w: it needs another file, %q", image.ErrUnfit, other)
+	if other.String() != "" {
+		return 0, fmt.Errorf("%w: it needs another file, %q", image.ErrUnfit, other.String())
 	}
 	if info.Size <= 0 {
 		return 0, fmt.Errorf("%w: its disk has no size", image.ErrUnfit)
@@ -140,8 +141,7 @@ func (s *Source) checkIntact(ctx context.Context, options string) error {
 	case leaks, noChecks:
 		return nil
 	case failed, damaged:
-		var c *Error
-		if errors.As(err, &c) { // the message is the same for each block
+		if c, ok := errors.AsType[*Error](err); ok { // the message is the same for each block
 			c.Text, _, _ = strings.Cut(c.Text, "\n")
 		}
 		return fmt.Errorf("%w: it is damaged or incomplete: compare its size and checksum with the original (%w)", image.ErrUnfit, err)

@@ -86,8 +86,7 @@ func Disconnect(tap string) error {
 
 // nothingThere ignores the error for a missing link.
 func nothingThere(err error) error {
-	var missing netlink.LinkNotFoundError
-	if errors.As(err, &missing) {
+	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
 		return nil
 	}
 	return err

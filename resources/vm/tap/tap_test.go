@@ -23,8 +23,8 @@ func TestTapChangesNeitherAddressNorMTUOfItsBridge(t *testing.T) {
 	}
 	defer ns.Close()
 	address := net.HardwareAddr{0xfc, 0xff, 0xff, 0, 0, 1}
-	bridge := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "br0"}}
-	uplink := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0", HardwareAddr: address, MTU: 9000}, PeerName: "peer"}
+	bridge := &netlink.Bridge{Name: "br0"}
+	uplink := &netlink.Veth{Name: "eth0", HardwareAddr: address, MTU: 9000, PeerName: "peer"}
 	err = errors.Join(netlink.LinkAdd(bridge), netlink.LinkAdd(uplink), netlink.LinkSetMaster(uplink, bridge), Make("tap0", "br0", 0))
 	if err != nil {
 		t.Fatal(err)

@@ -150,7 +150,7 @@ var tookLine = regexp.MustCompile(`took ([\d ]+)\r?\n`)
 func (b *bench) writes() (all []time.Duration) {
 	text, _ := os.ReadFile(b.machine.ConsoleLog()) // none: there are no writes
 	for _, line := range tookLine.FindAllStringSubmatch(string(text), -1) {
-		for _, field := range strings.Fields(line[1]) {
+		for field := range strings.FieldsSeq(line[1]) {
 			n, _ := strconv.Atoi(field)
 			all = append(all, time.Duration(n)*time.Microsecond)
 		}

@@ -66,7 +66,7 @@ func (b *bench) sickTarget(ctx context.Context) (err error) {
 		return err
 	}
 	server, err := fs.Mount(folder, &sickNode{root.(*fs.LoopbackNode), state},
-		&fs.Options{MountOptions: fuse.MountOptions{DirectMount: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}})
+		&fs.Options{DirectMount: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH})
 	if err != nil {
 		return err
 	}

@@ -36,8 +36,8 @@ func raise(bits uint64) error {
 	}
 	const burst = 1 << 20
 	tbf := &netlink.Tbf{
-		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: lo.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT},
-		Rate:       bits / 8, Buffer: netlink.Xmittime(bits/8, burst), Limit: 8 << 20,
+		LinkIndex: lo.Attrs().Index, Handle: netlink.MakeHandle(1, 0), Parent: netlink.HANDLE_ROOT,
+		Rate: bits / 8, Buffer: netlink.Xmittime(bits/8, burst), Limit: 8 << 20,
 	}
 	if err := netlink.QdiscAdd(tbf); err != nil {
 		return errors.Join(errors.New("cannot limit the link's bandwidth with tbf"), err)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/hanwen/go-fuse/v2/fs"
-	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
 func TestMountsOfTheMachineOutliveABox(t *testing.T) {
@@ -13,7 +12,7 @@ func TestMountsOfTheMachineOutliveABox(t *testing.T) {
 		t.Skip("namespaces need root")
 	}
 	dir := t.TempDir()
-	server, err := fs.Mount(dir, &fs.Inode{}, &fs.Options{MountOptions: fuse.MountOptions{DirectMount: true}})
+	server, err := fs.Mount(dir, &fs.Inode{}, &fs.Options{DirectMount: true})
 	if err != nil {
 		t.Skip("there is no FUSE:", err)
 	}

@@ -193,9 +193,9 @@ func (o Options) initrd(ctx context.Context, kernel minivm.Kernel, path string) 
 			return fmt.Errorf("ldd %s: %w", from, err)
 		}
 		err = put("bin/"+p, from)
-		for _, word := range strings.Fields(string(libraries)) {
-			if strings.HasPrefix(word, "/") {
-				err = errors.Join(err, put(strings.TrimPrefix(word, "/"), word))
+		for word := range strings.FieldsSeq(string(libraries)) {
+			if after, ok := strings.CutPrefix(word, "/"); ok {
+				err = errors.Join(err, put(after, word))
 			}
 		}
 		if err != nil {

@@ -179,11 +179,10 @@ func soak(hours float64, jobs int, length time.Duration, theme string) bool {
 				out, err := exec.Command(self, args...).CombinedOutput()
 				mu.Lock()
 				done++
-				var exit *exec.ExitError
 				if err != nil {
 					failed++
 					fmt.Printf("%s", out)
-					if !errors.As(err, &exit) {
+					if _, ok := errors.AsType[*exec.ExitError](err); !ok {
 						fmt.Println(err)
 					}
 				}

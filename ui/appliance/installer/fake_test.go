@@ -10,7 +10,6 @@ import (
 	"quorate/host/boot"
 	"quorate/test/kit/fakeserver"
 	"quorate/test/kit/wait"
-	"quorate/ui/appliance/setup"
 )
 
 const (
@@ -37,7 +36,7 @@ func newRig(t *testing.T) *rig {
 	r.Program("loadkeys", "")
 	r.Program("mount", `cp "$ROOT"/stick/* "$6"`)
 	r.Program("umount", `rm "$1"/*`)
-	r.in = &installer{Server: setup.Server{Root: r.Root}, second: 10 * time.Millisecond}
+	r.in = &installer{Root: r.Root, second: 10 * time.Millisecond}
 	r.in.inspect = func(_ context.Context, _ string, read func(string) error) error { return read(r.system.Root) }
 	r.in.writeDisks = func(_ context.Context, job boot.Installation) error {
 		r.system.Write("/job", fmt.Sprintf("%v keep=%s.", job.Disks, job.Keep))

@@ -89,7 +89,7 @@ func newRig(t *testing.T) *rig {
 
 func (r *rig) newScreen() *screen {
 	return &screen{
-		Server: setup.Server{Root: r.Root}, api: r, images: fakeImages{r}, addresses: func() []string { return []string{"127.0.0.1"} },
+		Root: r.Root, api: r, images: fakeImages{r}, addresses: func() []string { return []string{"127.0.0.1"} },
 		pollInterval: 100 * time.Millisecond, idleLimit: time.Hour,
 	}
 }

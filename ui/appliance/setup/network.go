@@ -132,11 +132,12 @@ func parseDNS(text string) (string, error) {
 
 // String describes the network without its NIC.
 func (n Network) String() string {
-	text := n.Address
+	var text strings.Builder
+	text.WriteString(n.Address)
 	for _, part := range [][2]string{{"VLAN", n.VLAN}, {"gateway", n.Gateway}, {"DNS", n.DNS}} {
 		if part[1] != "" {
-			text += ", " + part[0] + " " + part[1]
+			text.WriteString(", " + part[0] + " " + part[1])
 		}
 	}
-	return text
+	return text.String()
 }

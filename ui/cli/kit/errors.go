@@ -63,8 +63,7 @@ func IsTransient(err error) bool {
 
 // RewordError changes the text of an error of the API, and keeps its code.
 func RewordError(err error, change func(string) string) error {
-	var answer *connect.Error
-	if errors.As(err, &answer) {
+	if answer, ok := errors.AsType[*connect.Error](err); ok {
 		return connect.NewError(answer.Code(), errors.New(change(answer.Message())))
 	}
 	return err

@@ -88,14 +88,14 @@ func TestAnOptionThatNamesNoFieldIsRefused(t *testing.T) {
 		) *descriptorpb.FieldDescriptorProto {
 			f := &descriptorpb.FieldDescriptorProto{Name: &name, Number: &number, Type: &kind, Label: &label}
 			if kind == descriptorpb.FieldDescriptorProto_TYPE_MESSAGE {
-				f.TypeName = proto.String(".Answer")
+				f.TypeName = new(".Answer")
 			}
 			return f
 		}
 		const one, many = descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL, descriptorpb.FieldDescriptorProto_LABEL_REPEATED
 		file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
-			Name: proto.String("answer.proto"), Syntax: proto.String("proto3"), MessageType: []*descriptorpb.DescriptorProto{{
-				Name: proto.String("Answer"), Options: set, Field: []*descriptorpb.FieldDescriptorProto{
+			Name: new("answer.proto"), Syntax: new("proto3"), MessageType: []*descriptorpb.DescriptorProto{{
+				Name: new("Answer"), Options: set, Field: []*descriptorpb.FieldDescriptorProto{
 					field("name", 1, descriptorpb.FieldDescriptorProto_TYPE_STRING, one),
 					field("inner", 2, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE, one),
 					field("all", 3, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE, many),

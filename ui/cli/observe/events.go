@@ -170,7 +170,7 @@ returns, a majority of the nodes has stored it.`,
 	}
 	cmd.Flags().StringVar(&c.level, "level", "info", "`level`: info, warning or error")
 	level := cmd.Flags().Lookup("level")
-	level.Value = kit.WordValue{Value: level.Value, WordList: kit.WordList{Words: notify.Levels}}
+	level.Value = kit.WordValue{Value: level.Value, Words: notify.Levels}
 	kit.CompleteFlag(cmd, "level", cobra.FixedCompletions(notify.Levels, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }

@@ -11,7 +11,6 @@ import (
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -146,7 +145,7 @@ func (c *cmdFenceSet) run(ctx context.Context, cl *client.Client, args []string)
 		req.StayOff = &c.stayOff
 	}
 	if c.cmd.Flags().Changed("agent-timeout") {
-		req.TimeoutMs = proto.Int64(c.timeout.Milliseconds())
+		req.TimeoutMs = new(c.timeout.Milliseconds())
 	}
 	res, err := cl.Cluster.FenceSet(ctx, connect.NewRequest(req))
 	if err != nil {

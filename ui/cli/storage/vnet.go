@@ -8,7 +8,6 @@ import (
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -65,7 +64,7 @@ func (c *vnetChange) parseVLANs(r *apipb.VirtualNetworkSetRequest) error {
 		if err != nil {
 			return kit.UsageError("--trunk: %v", err)
 		}
-		r.Trunk = proto.String(quantity.VLANText(ids))
+		r.Trunk = new(quantity.VLANText(ids))
 	}
 	return nil
 }
@@ -86,7 +85,7 @@ func (c *vnetChange) request(name string, add bool) (*apipb.VirtualNetworkSetReq
 		case r.Bridge != nil:
 			return nil, kit.UsageError("--bridge has two values for all nodes, %s and %s: write NODE=BRIDGE for one node", *r.Bridge, b)
 		default:
-			r.Bridge = proto.String(b)
+			r.Bridge = new(b)
 		}
 	}
 	return r, c.parseVLANs(r)

@@ -27,7 +27,7 @@ func (r *roleFlags) add(cmd *cobra.Command, help string, roles []string) {
 	f.StringVar(&r.role, "role", "", help)
 	f.StringArrayVar(&r.tags, "tag", nil, "give the role only for the VMs with this `tag`; repeat the flag for several")
 	role := f.Lookup("role")
-	role.Value = kit.WordValue{Value: role.Value, WordList: kit.WordList{Words: roles}}
+	role.Value = kit.WordValue{Value: role.Value, Words: roles}
 	kit.CompleteFlag(cmd, "role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 	kit.CompleteFlag(cmd, "tag", cobra.NoFileCompletions)
 }

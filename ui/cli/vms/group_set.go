@@ -107,10 +107,10 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 	}
 	c.watch.request(cmd, r)
 	if set("priority") {
-		r.Priority = proto.String(c.priority)
+		r.Priority = new(c.priority)
 	}
 	if set("failback") {
-		r.Failback = proto.String(c.failback)
+		r.Failback = new(c.failback)
 	}
 	if set("preferred") {
 		r.Preferred = &apipb.NodeNames{Names: splitNames(c.preferred, "none")}
@@ -122,7 +122,7 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 		r.After = &apipb.GroupNames{Names: splitNames(c.after, "none")}
 	}
 	if set("after-delay") {
-		r.AfterDelayMs = proto.Int64(c.afterDelay.Milliseconds())
+		r.AfterDelayMs = new(c.afterDelay.Milliseconds())
 	}
 	switch {
 	case c.failover == "default" && set("failover-period"):
@@ -136,13 +136,13 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 		if err != nil || n == 0 {
 			return nil, kit.UsageError("--failovers %q: use a number of at least 1, unlimited or default", c.failover)
 		}
-		r.MaxFailovers = proto.Uint32(uint32(n))
+		r.MaxFailovers = new(uint32(n))
 	}
 	if set("failover-period") {
 		if c.period < time.Second {
 			return nil, kit.UsageError("--failover-period %v is too short: use at least 1s", c.period)
 		}
-		r.FailoverPeriodMs = proto.Int64(c.period.Milliseconds())
+		r.FailoverPeriodMs = new(c.period.Milliseconds())
 	}
 	return r, nil
 }

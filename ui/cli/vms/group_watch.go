@@ -7,7 +7,6 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/ui/cli/kit"
@@ -61,19 +60,19 @@ func (w *watchFlags) request(cmd *cobra.Command, r *apipb.GroupSetRequest) {
 		if w.service == "none" {
 			w.service = ""
 		}
-		r.WatchService = proto.String(w.service)
+		r.WatchService = new(w.service)
 	}
 	if set("watch-after") {
-		r.WatchAfterMs = proto.Int64(w.after.Milliseconds())
+		r.WatchAfterMs = new(w.after.Milliseconds())
 	}
 	if set("watch-action") {
-		r.WatchAction = proto.String(w.action)
+		r.WatchAction = new(w.action)
 	}
 	if set("watch-limit") {
-		r.WatchLimit = proto.Uint32(w.limit)
+		r.WatchLimit = new(w.limit)
 	}
 	if set("watch-period") {
-		r.WatchPeriodMs = proto.Int64(w.period.Milliseconds())
+		r.WatchPeriodMs = new(w.period.Milliseconds())
 	}
 }
 

@@ -75,7 +75,7 @@ func (f *resourceFlags) request(cmd *cobra.Command, args []string) (*apipb.Resou
 		{"restart-delay", f.gap, &r.RestartDelayMs},
 	} {
 		if changed(t.flag) {
-			*t.to = proto.Int64(t.from.Milliseconds())
+			*t.to = new(t.from.Milliseconds())
 		}
 	}
 	switch n, err := strconv.ParseUint(f.restarts, 10, 31); {
@@ -85,11 +85,11 @@ func (f *resourceFlags) request(cmd *cobra.Command, args []string) (*apipb.Resou
 	case err != nil:
 		return nil, kit.UsageError("--restarts %q: use a number or default", f.restarts)
 	default:
-		r.Restarts = proto.Int32(int32(n)) //nolint:gosec // of 31 bits
+		r.Restarts = new(int32(n)) //nolint:gosec // of 31 bits
 	}
 	switch f.onFailure {
 	case "move", "stay":
-		r.Stays = proto.Bool(f.onFailure == "stay")
+		r.Stays = new(f.onFailure == "stay")
 	case "":
 	default:
 		return nil, kit.UsageError("--on-failure %q: use move or stay", f.onFailure)

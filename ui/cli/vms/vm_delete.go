@@ -82,28 +82,29 @@ func (c *cmdVMDelete) run(ctx context.Context, cl *client.Client, args []string)
 
 // deletionText describes the files that are about to be deleted.
 func deletionText(m *apipb.VmDeleteResponse) string {
-	text := fmt.Sprintf("The directory %s will be deleted with all disks in it", kit.Sanitize(m.Folder))
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("The directory %s will be deleted with all disks in it", kit.Sanitize(m.Folder)))
 	if m.Saved {
-		text += ", and with the VM's saved memory"
+		text.WriteString(", and with the VM's saved memory")
 	}
-	text += ".\n"
+	text.WriteString(".\n")
 	if len(m.Disks) > 0 {
-		text += fmt.Sprintf("So will its disks on other volumes: %s.\n", kit.Sanitize(strings.Join(m.Disks, ", ")))
+		text.WriteString(fmt.Sprintf("So will its disks on other volumes: %s.\n", kit.Sanitize(strings.Join(m.Disks, ", "))))
 	}
 	if n := len(m.Foreign); n > 0 {
-		text += "It also contains files that do not belong to the VM:\n"
+		text.WriteString("It also contains files that do not belong to the VM:\n")
 		for _, name := range m.Foreign[:min(n, foreignShown)] {
-			text += "  " + kit.Sanitize(name) + "\n"
+			text.WriteString("  " + kit.Sanitize(name) + "\n")
 		}
 		if n > foreignShown {
-			text += fmt.Sprintf("  and %d more\n", n-foreignShown)
+			text.WriteString(fmt.Sprintf("  and %d more\n", n-foreignShown))
 		}
 	}
 	if m.TrashKeepMs > 0 {
-		text += kit.TrashPromise(m.TrashKeepMs)
+		text.WriteString(kit.TrashPromise(m.TrashKeepMs))
 		if m.Saved {
-			text += "The trash does not keep the saved memory.\n"
+			text.WriteString("The trash does not keep the saved memory.\n")
 		}
 	}
-	return text
+	return text.String()
 }

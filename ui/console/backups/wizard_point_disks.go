@@ -31,7 +31,8 @@ var attachPoint = kit.Wizard{
 			kit.Field{Name: "disks", Flag: "disk", Label: "Disks", Kind: "several", Options: disks, Hint: "If you select none, all are attached."},
 			kit.DurationField(kit.Field{Name: "for", Label: "Detach them after", Hint: "Empty: 8 hours."}, 0),
 			kit.Choose(kit.Field{Name: "controller", Label: "Bus", Advanced: true},
-				kit.OrDefault(a.T("USB for Windows, otherwise SCSI"), kit.Option{Value: "usb", Text: "USB"}, kit.Option{Value: "scsi", Text: "SCSI"})...),
+				kit.OrDefault(a.T("USB for Windows, otherwise SCSI"), kit.Option{Value: "usb", Text: "USB"},
+					kit.Option{Value: "scsi", Text: "SCSI"})...),
 		), err
 	},
 	Prepare: func(a kit.Request, in kit.Input) (kit.Plan, error) {

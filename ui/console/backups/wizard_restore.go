@@ -99,7 +99,8 @@ var restoreCopy = kit.Wizard{
 	Fields: func(a kit.Request, in kit.Input) ([]kit.Field, error) {
 		return append(pointFields(a, in),
 			kit.Field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.Get("name"))},
-			kit.Choose(kit.Field{Name: "volume", Flag: "to", Label: "Volume"}, append([]kit.Option{{Text: a.T("where it is")}}, kit.VolumesOf(a)...)...),
+			kit.Choose(kit.Field{Name: "volume", Flag: "to", Label: "Volume"},
+				append([]kit.Option{{Text: a.T("where it is")}}, kit.VolumesOf(a)...)...),
 			copyNICsField(a), vmstart.Field(a.Page, false), vmstart.EarlyField, vmstart.BandwidthField), nil
 	},
 }

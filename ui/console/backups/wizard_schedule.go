@@ -274,7 +274,8 @@ var setTarget = kit.Wizard{
 			Title: a.T("Change %s?", name),
 			Command: kit.Clusterctl("backup target set", name).With("--bandwidth", kit.RateValue(*set.Bandwidth)).
 				With("--at-once", fmt.Sprint(*set.AtOnce)).When(set.Compress != nil, fmt.Sprint("--compress=", set.GetCompress())),
-			Run: kit.Calling(kit.Service.BackupTargetSet, &apipb.BackupTargetSetRequest{Name: name, Settings: set}, i18n.Say("%s was changed.", name)),
+			Run: kit.Calling(kit.Service.BackupTargetSet, &apipb.BackupTargetSetRequest{Name: name, Settings: set},
+				i18n.Say("%s was changed.", name)),
 		}, err
 	},
 }
@@ -290,7 +291,8 @@ var removeTarget = kit.Wizard{
 		return kit.Plan{
 			Title: a.T("Remove the backup target %s?", t.Name), Facts: []kit.Fact{{Name: a.T("Directory"), Text: t.Directory}},
 			Command: kit.Clusterctl("backup target remove", t.Name),
-			Run:     kit.Calling(kit.Service.BackupTargetRemove, &apipb.BackupTargetRemoveRequest{Name: t.Name}, i18n.Say("%s was removed.", t.Name)),
+			Run: kit.Calling(kit.Service.BackupTargetRemove, &apipb.BackupTargetRemoveRequest{Name: t.Name},
+				i18n.Say("%s was removed.", t.Name)),
 		}, nil
 	},
 }

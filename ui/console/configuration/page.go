@@ -140,7 +140,8 @@ func trustPanel(a kit.Request) kit.Panel {
 
 var setCluster = kit.Wizard{
 	Edits: true,
-	Title: "Change the cluster", Intro: "If you change the address, open the console at the new one afterwards.", Back: kit.BackTo("/settings"),
+	Title: "Change the cluster", Intro: "If you change the address, open the console at the new one afterwards.",
+	Back: kit.BackTo("/settings"),
 	Fields: func(a kit.Request, _ kit.Input) ([]kit.Field, error) {
 		return []kit.Field{
 			{Name: "name", Label: "Name", Kind: "text", Must: true, Value: a.Status.Cluster.Name},

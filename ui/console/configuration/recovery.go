@@ -29,9 +29,10 @@ var forceQuorum = kit.Wizard{
 			Title:   a.T("Continue with the database of %s?", a.Node),
 			Warning: a.T("Changes that this node has missed are lost. If the other nodes still run, a VM may run twice."),
 			Command: kit.Clusterctl("quorum force").With("--cluster-name", name),
-			Run: kit.Reporting(kit.Service.QuorumForce, &apipb.QuorumForceRequest{ClusterName: name}, func(res *apipb.QuorumForceResponse) kit.Outcome {
-				return kit.Outcome{Text: i18n.Say("The quorum was forced."), Facts: kit.WarningFacts(res.Warnings)}
-			}),
+			Run: kit.Reporting(kit.Service.QuorumForce, &apipb.QuorumForceRequest{ClusterName: name},
+				func(res *apipb.QuorumForceResponse) kit.Outcome {
+					return kit.Outcome{Text: i18n.Say("The quorum was forced."), Facts: kit.WarningFacts(res.Warnings)}
+				}),
 		}, kit.TypedName(in, name)
 	},
 }

@@ -13,7 +13,7 @@ import (
 
 func TestCachedResultsAreSharedByRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, fetches := &Server{Host: Host{Services: http.NotFoundHandler}}, 0
+		s, fetches := &Server{Services: http.NotFoundHandler}, 0
 		want := func(when string, role access.Role, n int) {
 			t.Helper()
 			got := Cached(s, User{Role: role}, "", func(context.Context, Service) (int, error) {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestOneUserCannotTakeAllJobs(t *testing.T) {
-	s := &Server{Host: Host{Log: zap.NewNop(), Services: http.NotFoundHandler}}
+	s := &Server{Log: zap.NewNop(), Services: http.NotFoundHandler}
 	quick := func(context.Context, Service, func(i18n.Phrase)) (Outcome, error) { return Outcome{}, nil }
 	endless := func(context.Context, Service, func(i18n.Phrase)) (Outcome, error) {
 		<-t.Context().Done()

@@ -87,7 +87,7 @@ func TestPanicFailsOnlyItsOwnWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				core, logged := observer.New(zap.ErrorLevel)
-				try(t, &Server{Host: Host{Log: zap.New(core), Services: http.NotFoundHandler}})
+				try(t, &Server{Log: zap.New(core), Services: http.NotFoundHandler})
 				if all := logged.All(); len(all) != 1 || !strings.Contains(all[0].ContextMap()["stack"].(string), "faultyCode") {
 					t.Errorf("the log has %v, want one error with the stack of the panic", all)
 				}

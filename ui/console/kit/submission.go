@@ -98,7 +98,7 @@ func showSubmission(a Request, form string) error {
 	if known == nil {
 		return i18n.Fault("this node does not know the task: if another node started it, the other pages show its effect")
 	}
-	a.View = &jobView{Back: "/", Outcome: Outcome{Next: []Link{{Path: "/tasks", Text: "Tasks"}}}}
+	a.View = &jobView{Back: "/", Next: []Link{{Path: "/tasks", Text: "Tasks"}}}
 	first := []string{a.T("%s has received this form first, so it was not executed again.", known.Node)}
 	if known.Node == a.Node { // it has restarted since
 		first = nil

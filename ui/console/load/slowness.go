@@ -56,9 +56,10 @@ func Why(a kit.Request, name string, runs bool) *Slowness {
 	if atMs == 0 && !runs {
 		return nil
 	}
-	res := kit.Cached(a.Server, a.User, fmt.Sprint(atMs, " ", name), func(ctx context.Context, _ kit.Service) (*apipb.SlownessResponse, error) {
-		return kit.Message(historyClient(a.Server, a.User).Slowness(ctx, connect.NewRequest(&apipb.SlownessRequest{Vm: name, AtMs: atMs})))
-	}).Value
+	res := kit.Cached(a.Server, a.User, fmt.Sprint(atMs, " ", name),
+		func(ctx context.Context, _ kit.Service) (*apipb.SlownessResponse, error) {
+			return kit.Message(historyClient(a.Server, a.User).Slowness(ctx, connect.NewRequest(&apipb.SlownessRequest{Vm: name, AtMs: atMs})))
+		}).Value
 	if res == nil {
 		return nil
 	}

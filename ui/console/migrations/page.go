@@ -49,7 +49,11 @@ func migrationRow(a kit.Request, u *apipb.MigrationUpdate) kit.PanelRow {
 	if g := kit.GroupNamed(a.Status, u.Vm); !u.Done && g != nil && a.OperatesVM(g.Tags) {
 		row.Acts = []kit.Button{kit.GroupButton(g, "cancel", a.T("Cancel"))}
 	}
-	row.Cells = []kit.PanelCell{a.NameCell(u.Vm), kit.TextCell(u.From + " → " + cmp.Or(u.To, "…")), state, {AtMs: u.AtMs}, kit.SizeCell(u.Bytes)}
+	row.Cells = []kit.PanelCell{
+		a.NameCell(u.Vm), kit.TextCell(u.From + " → " + cmp.Or(u.To, "…")), state,
+		{AtMs: u.AtMs},
+		kit.SizeCell(u.Bytes),
+	}
 	return row
 }
 

@@ -33,12 +33,13 @@ var applyPlan = kit.Wizard{
 		}
 		return kit.Plan{
 			Title: a.T("Apply and test this plan?"), Warning: checked.Warning(a.Page), Facts: checked.facts(a.Page), Command: checked.command(),
-			Run: kit.ReportingOn(service, kit.NetworkPlanService.NetworkPlanApply, checked.Request, func(res *apipb.NetworkPlanResponse) kit.Outcome {
-				if res.Update == nil {
-					return kit.Outcome{Text: i18n.Say("The servers already have these networks.")}
-				}
-				return kit.Outcome{Text: i18n.Say("The change of the networks has begun.")}
-			}),
+			Run: kit.ReportingOn(service, kit.NetworkPlanService.NetworkPlanApply, checked.Request,
+				func(res *apipb.NetworkPlanResponse) kit.Outcome {
+					if res.Update == nil {
+						return kit.Outcome{Text: i18n.Say("The servers already have these networks.")}
+					}
+					return kit.Outcome{Text: i18n.Say("The change of the networks has begun.")}
+				}),
 		}, nil
 	},
 }

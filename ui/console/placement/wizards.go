@@ -152,7 +152,8 @@ var setBalance = kit.Wizard{
 			line = line.With("--after", kit.DurationValue(*r.AfterMs))
 		}
 		p := kit.Plan{
-			Title: a.T("Change the settings?"), Command: line.With("--rules", "none"), Run: kit.Calling(kit.Service.BalanceSet, r, kit.SettingsChanged),
+			Title: a.T("Change the settings?"), Command: line.With("--rules", "none"),
+			Run: kit.Calling(kit.Service.BalanceSet, r, kit.SettingsChanged),
 		}
 		if *r.Rules != "" {
 			p.Command = kit.Command{"printf", "%s"}.WithArguments(*r.Rules).And(kit.Command{"|"}).And(line.With("--rules", "-"))

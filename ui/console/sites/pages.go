@@ -79,7 +79,8 @@ func peersPanel(a kit.Request) kit.Panel {
 		row := kit.PanelRow{ID: peer.Name, Cells: []kit.PanelCell{
 			{Text: peer.Name, Detail: a.SomeOf(peer.Addresses), Link: kit.NeedsPath("peer", peer.Name)},
 			kit.TextCell(a.T("reachable")),
-			kit.TextCell(a.T("%d sent, %d received", peer.Sent, peer.Received)), kit.TextCell(a.LimitText(peer.Bandwidth)), kit.TextCell(peer.Volume),
+			kit.TextCell(a.T("%d sent, %d received", peer.Sent, peer.Received)), kit.TextCell(a.LimitText(peer.Bandwidth)),
+			kit.TextCell(peer.Volume),
 		}}
 		if peer.Silent != "" {
 			row.Cells[1] = kit.PanelCell{Sign: "risk", Text: a.T("is unreachable"), Reason: peer.CodedSilent.Text(peer.Silent)}

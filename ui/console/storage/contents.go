@@ -41,19 +41,20 @@ func showContents(a kit.Request, v *apipb.VolumeInfo) {
 		groups[g.Name] = g
 	}
 	words := func(c *apipb.VolumeContent) []string { return []string{c.Name, contentCell(a.Page, c).Text} }
-	kit.ShowPaged(a, p, withUnlistedGroups(read.Value.GetContents(), a.Status.Groups, v.Name), words, func(c *apipb.VolumeContent) kit.PanelRow {
-		var state kit.PanelCell
-		if g := groups[c.Name]; g != nil && c.Kind == "vm" {
-			state = a.StateCell(g.State, message.Text{})
-		}
-		if c.Kind == unmeasured {
-			state = a.StateCell(groups[c.Name].State, message.Text{})
-			return kit.PanelRow{ID: "vm" + c.Name, Cells: []kit.PanelCell{a.NameCell(c.Name), state, {}, {}, {}}}
-		}
-		return kit.PanelRow{ID: c.Kind + c.Name, Cells: []kit.PanelCell{
-			contentCell(a.Page, c), state, kit.SizeCell(c.Used), sizeUnlessZero(c.Checkpoints), sizeUnlessZero(c.Promised),
-		}}
-	})
+	kit.ShowPaged(a, p, withUnlistedGroups(read.Value.GetContents(), a.Status.Groups, v.Name), words,
+		func(c *apipb.VolumeContent) kit.PanelRow {
+			var state kit.PanelCell
+			if g := groups[c.Name]; g != nil && c.Kind == "vm" {
+				state = a.StateCell(g.State, message.Text{})
+			}
+			if c.Kind == unmeasured {
+				state = a.StateCell(groups[c.Name].State, message.Text{})
+				return kit.PanelRow{ID: "vm" + c.Name, Cells: []kit.PanelCell{a.NameCell(c.Name), state, {}, {}, {}}}
+			}
+			return kit.PanelRow{ID: c.Kind + c.Name, Cells: []kit.PanelCell{
+				contentCell(a.Page, c), state, kit.SizeCell(c.Used), sizeUnlessZero(c.Checkpoints), sizeUnlessZero(c.Promised),
+			}}
+		})
 }
 
 // unmeasured is the kind of a VM or service that the cluster's database has on the volume, and that the measure lacks.

@@ -49,7 +49,8 @@ var newVolume = kit.Wizard{
 		case !r.Keep:
 			p.Facts = append(p.Facts, kit.Fact{Name: a.T("Data on the disk"), Text: a.T("if there is any, nothing is done")})
 		}
-		p.Command = enableVolumes(a).Then(kit.Clusterctl("csv add", r.Disk).With("--name", r.Name).When(r.Keep, "--keep").When(r.Force, "--force"))
+		p.Command = enableVolumes(a).Then(kit.Clusterctl("csv add", r.Disk).With("--name", r.Name).When(r.Keep, "--keep").When(r.Force,
+			"--force"))
 		p.Run = func(ctx context.Context, api kit.Service, tell func(i18n.Phrase)) (kit.Outcome, error) {
 			return addVolume(ctx, api, r, tell)
 		}

@@ -158,7 +158,8 @@ func tasksPage(a kit.Request) error {
 		}
 		return kit.PanelRow{
 			Buttons: []kit.Opener{UnlockButton(a, t)},
-			ID:      strconv.FormatUint(t.Id, 10), Acts: taskButtons(a.Page, t, kit.GroupNamed(a.Status, t.Machine).GetTags()), Cells: []kit.PanelCell{
+			ID:      strconv.FormatUint(t.Id, 10), Acts: taskButtons(a.Page, t,
+				kit.GroupNamed(a.Status, t.Machine).GetTags()), Cells: []kit.PanelCell{
 				{Text: operationTitle(a.Page, t), Link: reportOf(a.Page, t), Reason: t.CodedDetail.Text(t.Detail)},
 				a.NameCell(t.Machine), taskState(a.Page, t), began,
 				kit.TextCell(cmp.Or(t.By, a.T("the cluster itself"))),

@@ -128,7 +128,8 @@ var grantToGroup = kit.Wizard{
 	Back: kit.BackTo("/users"), AsRoot: true,
 	Fields: func(a kit.Request, in kit.Input) ([]kit.Field, error) {
 		group := kit.Field{Name: "group", Label: "Group", Hint: "Its name, SID or DN, or a value of the claim.", Kind: "text", Must: true}
-		return append([]kit.Field{kit.SubjectField(in, "name"), group}, plainRoleFields(a, kit.Option{Value: "none", Text: a.T("no role")})...), nil
+		return append([]kit.Field{kit.SubjectField(in, "name"), group},
+			plainRoleFields(a, kit.Option{Value: "none", Text: a.T("no role")})...), nil
 	},
 	Prepare: func(a kit.Request, in kit.Input) (kit.Plan, error) {
 		grant := &apipb.GrantInfo{Role: in.Get("role"), Tag: in.Get("tag")}

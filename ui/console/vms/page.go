@@ -73,11 +73,12 @@ func (m *vmDetails) isStopped() bool { return m.Group == nil || m.Group.State ==
 
 // Wizard returns the path of a wizard for this VM, with further names and values of its query.
 func (m *vmDetails) Wizard(name string, pairs ...string) string {
-	path := "/wizard?do=" + name + "&name=" + kit.Escape(m.Name)
+	var path strings.Builder
+	path.WriteString("/wizard?do=" + name + "&name=" + kit.Escape(m.Name))
 	for pair := range slices.Chunk(pairs, 2) {
-		path += "&" + pair[0] + "=" + kit.Escape(pair[1])
+		path.WriteString("&" + pair[0] + "=" + kit.Escape(pair[1]))
 	}
-	return path
+	return path.String()
 }
 
 // vmPath returns the path of a tab of a VM's page. The overview has no name.
@@ -284,7 +285,8 @@ func (v *machineView) readLog(a kit.Request) {
 	}
 	ctx, cancel := context.WithTimeout(a.Ctx, kit.PartTime)
 	defer cancel()
-	res, err := kit.Message(a.API.VmShow(ctx, connect.NewRequest(&apipb.VmShowRequest{Name: v.Name, Console: true, ConsoleBytes: maxLogBytes})))
+	res, err := kit.Message(a.API.VmShow(ctx,
+		connect.NewRequest(&apipb.VmShowRequest{Name: v.Name, Console: true, ConsoleBytes: maxLogBytes})))
 	v.Log = terminalControls.ReplaceAllString(strings.ToValidUTF8(string(res.GetConsole()), "\uFFFD"), "")
 	if err != nil {
 		v.Log = i18n.Sentence(i18n.ErrorText(a.Lang, err))

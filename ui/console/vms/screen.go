@@ -127,7 +127,8 @@ func showRemote(a kit.Request, path string) error {
 func screenshot(server *kit.Server, w http.ResponseWriter, r *http.Request, u kit.User) {
 	ctx, cancel := context.WithTimeout(r.Context(), kit.ViewTime)
 	defer cancel()
-	res, err := kit.Message(server.Client(u).VmScreenshot(ctx, connect.NewRequest(&apipb.VmScreenshotRequest{Name: r.URL.Query().Get("name")})))
+	res, err := kit.Message(server.Client(u).VmScreenshot(ctx,
+		connect.NewRequest(&apipb.VmScreenshotRequest{Name: r.URL.Query().Get("name")})))
 	kit.ServePNG(w, r, res.GetPng(), err)
 }
 

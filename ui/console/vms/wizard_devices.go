@@ -219,7 +219,8 @@ var setVMNIC = vmForm{
 		return vmEdit{}, err
 	}
 	deviceHeading(a, m, a.T("Change a NIC"), n.Mac)
-	set, network := &apipb.VmCardSet{Card: n.Mac}, kit.Choose(kit.Field{Name: "network", Label: "Network", Value: n.Network}, a.NicNetworks()...)
+	set, network := &apipb.VmCardSet{Card: n.Mac}, kit.Choose(kit.Field{Name: "network", Label: "Network", Value: n.Network},
+		a.NicNetworks()...)
 	if !network.Offers(n.Network) {
 		network.Options = append(network.Options, kit.Option{Value: n.Network, Text: n.Network})
 	}

@@ -57,7 +57,10 @@ var migrateVM = vmForm{
 			flags = flags.With("--bandwidth", kit.RateValue(in.Rate("bandwidth")))
 		}
 		if quick {
-			p = kit.Plan{Command: kit.Clusterctl("quick-migrate", m.Name).And(flags), Warning: a.T("%s is unavailable during the migration.", m.Name)}
+			p = kit.Plan{
+				Command: kit.Clusterctl("quick-migrate", m.Name).And(flags),
+				Warning: a.T("%s is unavailable during the migration.", m.Name),
+			}
 			p.Facts = []kit.Fact{{Name: a.T("From"), Text: m.Group.GetOwner()}, {Name: a.T("To"), Text: cmp.Or(live.To, a.T("the best node"))}}
 		} else {
 			p, err = checkLiveMigration(a, live, in.Ticked("estimate") && in.Get("step") != "do")

@@ -78,7 +78,8 @@ var setVMFirmware = vmForm{
 }.setting(vmsetting.FirmwareForm, func(set *apipb.VmSet) []vmSetting {
 	h := set.Hardware
 	return []vmSetting{
-		booleanSetting(kit.Tick(kit.Field{Name: "upgrade-devices", Label: "Add the devices that new VMs get"}, false), storeIn(&h.UpgradeDevices)),
+		booleanSetting(kit.Tick(kit.Field{Name: "upgrade-devices", Label: "Add the devices that new VMs get"}, false),
+			storeIn(&h.UpgradeDevices)),
 		booleanSetting(kit.Tick(kit.Field{Name: "update-certificates", Label: "Add the Secure Boot certificates that new VMs get"}, false),
 			storeIn(&h.UpdateCertificates)),
 	}
@@ -121,7 +122,10 @@ var setVMFailover = vmForm{
 			Must: p.GetFailoverPeriodMs() > 0,
 		},
 			into(&r.FailoverPeriodMs)),
-		namesSetting(kit.Field{Name: "after", Label: "Starts after", Hint: "VMs that must run first.", Options: kit.GroupOptions(a.Status, g.Name)},
+		namesSetting(kit.Field{
+			Name: "after", Label: "Starts after", Hint: "VMs that must run first.",
+			Options: kit.GroupOptions(a.Status, g.Name),
+		},
 			p.GetAfter(), "none", func(all []string) { r.After = &apipb.GroupNames{Names: all} }),
 		durationSetting(kit.Field{
 			Name: "after-delay", Label: "Start delay", Hint: "How long those VMs must have run.", Value: kit.DurationOrEmpty(p.GetAfterDelayMs()),

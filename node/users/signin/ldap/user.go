@@ -165,11 +165,11 @@ func (c *Conn) GroupNames(ids []string) (map[string]string, error) {
 		return names, nil
 	}
 	for some := range slices.Chunk(ids, perSearch) {
-		filter := ""
+		var filter strings.Builder
 		for _, id := range some {
-			filter += equals("objectSid", id)
+			filter.WriteString(equals("objectSid", id))
 		}
-		entries, err := c.search(c.groupBase(), ldap.ScopeWholeSubtree, "(|"+filter+")", "cn", "objectSid")
+		entries, err := c.search(c.groupBase(), ldap.ScopeWholeSubtree, "(|"+filter.String()+")", "cn", "objectSid")
 		if err != nil {
 			return nil, err
 		}

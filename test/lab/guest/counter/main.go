@@ -235,7 +235,7 @@ func option(name string) int {
 	if err != nil {
 		return 0
 	}
-	for _, word := range strings.Fields(string(line)) {
+	for word := range strings.FieldsSeq(string(line)) {
 		if v, ok := strings.CutPrefix(word, name+"="); ok {
 			n, _ := strconv.Atoi(v) // an invalid value is treated as 0
 			return n
