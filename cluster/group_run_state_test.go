@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/test/kit/skip"
 )
 
 // runStatesOfQEMU returns the values of the enum RunState. The schema hides the names of types, but no other has "inmigrate".
@@ -58,6 +59,7 @@ func runStatesOfQEMU(t *testing.T) []string {
 }
 
 func TestEveryRunStateOfQEMUHasARule(t *testing.T) {
+	skip.IfShort(t)
 	for _, state := range runStatesOfQEMU(t) {
 		if _, has := runRules[state]; !has {
 			t.Errorf("QEMU has the run state %s: add a rule to runRules", state)

@@ -21,6 +21,7 @@ import (
 	"quorate/node/clusterd"
 	"quorate/node/options"
 	testport "quorate/test/kit/port"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -38,6 +39,7 @@ func write(t *testing.T, path, text string) {
 // TestEveryKeyHasItsEffect starts a clusterd with every key set in its configuration file and noded.yaml, and
 // checks the effect of each key.
 func TestEveryKeyHasItsEffect(t *testing.T) {
+	skip.IfShort(t)
 	dir, err := os.MkdirTemp("", "cd") // a short path, because it contains a unix socket
 	if err != nil {
 		t.Fatal(err)

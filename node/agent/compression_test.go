@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/node/link/peer"
+	"quorate/test/kit/skip"
 )
 
 // factsTarget is a target node that only reports whether its QEMU has zstd.
@@ -36,6 +37,7 @@ func (c clusterWithTarget) RemoteTo(uint64) (*peer.Node, func(), error) {
 }
 
 func TestMigrationIsCompressedOnlyIfBothQEMUsHaveZstd(t *testing.T) {
+	skip.IfShort(t)
 	host, settings, root := smallMachine(t)
 	mc, err := host.Start(t.Context(), settings, filepath.Join(root, "web"))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"quorate/cluster"
 	"quorate/host/qemu/qga"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -49,6 +50,7 @@ func guestAgent(t *testing.T, more ...string) (w *watchedGuest, reconnect func()
 // TestServiceHealthFollowsItsCheck checks that the exit status decides a service's health, that a hung check
 // is a failure, and that no second check starts meanwhile.
 func TestServiceHealthFollowsItsCheck(t *testing.T) {
+	skip.IfShort(t)
 	w, reconnect := guestAgent(t)
 	for service, want := range map[string]cluster.ServiceSight{
 		"/bin/true": cluster.ServiceWell, "/bin/false": cluster.ServiceDown, "/bin/test -d /": cluster.ServiceWell,
@@ -85,6 +87,7 @@ func TestServiceHealthFollowsItsCheck(t *testing.T) {
 // TestDisabledGuestExecIsNotAFailure checks that a guest agent that cannot run commands makes the service's
 // health unknown, with a reason.
 func TestDisabledGuestExecIsNotAFailure(t *testing.T) {
+	skip.IfShort(t)
 	w, _ := guestAgent(t, "-b", "guest-exec")
 	if got, blind := w.checkService(t.Context(), "/bin/true"); got != cluster.ServiceUnseen || blind == "" {
 		t.Errorf("service check without guest-exec = %v, %q; want ServiceUnseen and a reason", got, blind)

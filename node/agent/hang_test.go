@@ -10,11 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/trust"
+	"quorate/test/kit/skip"
 )
 
 // TestHungQEMUIsPolledInBackground checks that the agent waits for a hung QEMU only once, and notices when it
 // responds again.
 func TestHungQEMUIsPolledInBackground(t *testing.T) {
+	skip.IfShort(t)
 	host, settings, root := smallMachine(t)
 	mc, err := host.StartIncoming(t.Context(), settings, filepath.Join(root, "web"))
 	if err != nil {

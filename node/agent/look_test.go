@@ -16,6 +16,7 @@ import (
 	"quorate/node/localdb"
 	"quorate/node/noded/nodedtest"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 // TestStartingVMIsNotReportedOff checks that a VM that is being started and has no process yet is not
@@ -45,6 +46,7 @@ func TestStartingVMIsNotReportedOff(t *testing.T) {
 // TestVMAdoptedDuringScanIsKept checks that a process scan does not close the monitor of a VM that was
 // started meanwhile, which a migration is using.
 func TestVMAdoptedDuringScanIsKept(t *testing.T) {
+	skip.IfShort(t)
 	host, settings, root := smallMachine(t)
 	a := &Agent{
 		ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), Ctx: t.Context(), Host: host, machines: map[string]Machine{},

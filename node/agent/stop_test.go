@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/trust"
 	"quorate/node/localdb"
 	"quorate/node/noded/nodedtest"
+	"quorate/test/kit/skip"
 )
 
 // reportCounter is a fake Cluster that collects proposals.
@@ -29,6 +30,7 @@ func (c reportCounter) Propose(_ context.Context, cmd *pb.Command) (*pb.Result, 
 
 // TestStopOfClusterdReportsNoHungQEMU checks a poll whose query of QEMU is cancelled before its response.
 func TestStopOfClusterdReportsNoHungQEMU(t *testing.T) {
+	skip.IfShort(t)
 	host, settings, root := smallMachine(t)
 	mc, err := host.Start(t.Context(), settings, filepath.Join(root, "web"))
 	if err != nil {

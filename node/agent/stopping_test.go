@@ -19,6 +19,7 @@ import (
 	"quorate/node/noded/keeperpb/keeperpbconnect"
 	"quorate/node/options"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 // stopRig returns a node with a VM that ignores the power button, because it has no operating system.
@@ -85,6 +86,7 @@ func committed(t *testing.T, a *Agent, change func(*pb.State)) {
 // TestShutdownTimeoutComesFromSettings checks that a guest gets the timeout in its current settings, and that
 // the power-off after it is reported.
 func TestShutdownTimeoutComesFromSettings(t *testing.T) {
+	skip.IfShort(t)
 	a, folder, _ := stopRig(t)
 	stopsWithin(t, folder, "1s500ms")
 	mc, began := a.Machine("web"), time.Now()
@@ -99,6 +101,7 @@ func TestShutdownTimeoutComesFromSettings(t *testing.T) {
 
 // TestPowerOffInterruptsShutdown checks that a requested power-off does not wait for the shutdown timeout.
 func TestPowerOffInterruptsShutdown(t *testing.T) {
+	skip.IfShort(t)
 	a, folder, group := stopRig(t)
 	stopsWithin(t, folder, "1s")
 	group.StopTimeoutMs = time.Hour.Milliseconds() // longer than the timeout in the settings

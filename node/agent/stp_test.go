@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/test/kit/skip"
 )
 
 func TestBridgeWithSTPIsAWarning(t *testing.T) {
+	skip.IfShort(t)
 	if _, err := exec.LookPath("ip"); err != nil || os.Getuid() != 0 {
 		t.Skip("needs Debian's iproute2, and root to create a network namespace")
 	}

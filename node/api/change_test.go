@@ -20,6 +20,7 @@ import (
 	"quorate/node/vms"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/skip"
 )
 
 // change changes the VM web.
@@ -142,6 +143,7 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 // TestRunningMachineGetsADisk checks that a disk is added to a running VM whose process the node has to find
 // first.
 func TestRunningMachineGetsADisk(t *testing.T) {
+	skip.IfShort(t)
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}

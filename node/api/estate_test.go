@@ -12,6 +12,7 @@ import (
 	"quorate/node/imports/estate"
 	"quorate/test/kit/estatetest"
 	"quorate/test/kit/fullfs"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -33,6 +34,7 @@ func (r *sourceRig) importEstate(dir string, items []*pb.EstateItem) *pb.EstateI
 
 // TestEstateImportSurvivesTheLossOfItsTaskAtEachStep ends the claims just before a command, which is then lost with its node.
 func TestEstateImportSurvivesTheLossOfItsTaskAtEachStep(t *testing.T) {
+	skip.IfShort(t)
 	for name, isStep := range map[string]func(*pb.Command) bool{
 		"announce": func(c *pb.Command) bool { return c.GetEstateStep().GetUuid() != "" },
 		"commit":   func(c *pb.Command) bool { return c.GetTaskCommit() != nil },
@@ -60,6 +62,7 @@ func TestEstateImportSurvivesTheLossOfItsTaskAtEachStep(t *testing.T) {
 
 // TestEstateImportContinuesAfterVMsThatFillTheVolume has a VM of each kind that is too large, and then one that fits.
 func TestEstateImportContinuesAfterVMsThatFillTheVolume(t *testing.T) {
+	skip.IfShort(t)
 	r, dir := newSourceRig(t), t.TempDir()
 	fullfs.Mount(t, r.folder(""), 3)
 	var items []*pb.EstateItem

@@ -174,6 +174,7 @@ func TestImportIsRightOrRefused(t *testing.T) {
 
 // TestCreateRefusesAnOutdatedImage checks that vm create --image notices checkpoints and snapshots, as vm import does.
 func TestCreateRefusesAnOutdatedImage(t *testing.T) {
+	skip.IfShort(t)
 	r, in := inputsRig(t)
 	for name, want := range map[string]string{
 		"hyperv/sql.vhdx": "the checkpoint sql_0A1B", "ws/d.vmdk": "the snapshot d-000001.vmdk", "vbox/d.vdi": "the snapshot Snapshots/",
@@ -194,6 +195,7 @@ func TestCreateRefusesAnOutdatedImage(t *testing.T) {
 
 // TestImportTakesTheHardwareOfTheCaller checks that the flags of vm create override a description, and that the rest of it stays.
 func TestImportTakesTheHardwareOfTheCaller(t *testing.T) {
+	skip.IfShort(t)
 	r, in := inputsRig(t)
 	in.vmx("m.vmx", `displayName = "m"
 numvcpus = "4"

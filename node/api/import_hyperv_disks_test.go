@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/resources/vm"
 	"quorate/test/kit/hyperv"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/vhdtest"
 )
 
@@ -36,6 +37,7 @@ func (in inputs) writeCheckpoints() {
 }
 
 func TestFolderOfHyperVKeepsItsLatestStateAndSectors(t *testing.T) {
+	skip.IfShort(t)
 	r, private, _ := importRig(t)
 	in := inputs{t, filepath.Join(r.storage, "Volume2/export")}
 	in.writeCheckpoints()

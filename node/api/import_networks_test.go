@@ -9,9 +9,11 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 func TestImportMapsVLANsAndSetsTheIdentity(t *testing.T) {
+	skip.IfShort(t)
 	r, folder, _ := importRig(t)
 	lan := bridge(t)
 	r.state(func(s *pb.State) {

@@ -22,6 +22,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/node/imports/vmimport"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 const testOVF = `<Envelope><References><File id="f" href="web%20disk.vmdk"/></References><DiskSection><Disk diskId="d" fileRef="f" ` +
@@ -84,6 +85,7 @@ func importVM(t *testing.T, c apipbconnect.ClusterServiceClient, q *apipb.VmImpo
 
 // TestApplianceIsImported checks that a remote administrator can import an uploaded appliance.
 func TestApplianceIsImported(t *testing.T) {
+	skip.IfShort(t)
 	r, folder, disk := importRig(t)
 	lan := bridge(t)
 	var ova bytes.Buffer
@@ -135,6 +137,7 @@ func TestApplianceIsImported(t *testing.T) {
 // TestMachineIsImportedWithTheFilesBesideIt checks that an import finds disks in the description's directory
 // and among the named files.
 func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
+	skip.IfShort(t)
 	r, folder, disk := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
 	write(t, at("web.vmx"),
@@ -174,6 +177,7 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 // TestImportLeadsToNoOtherFile checks that no description or disk can make an import open another file of the
 // host.
 func TestImportLeadsToNoOtherFile(t *testing.T) {
+	skip.IfShort(t)
 	r, folder, disk := importRig(t)
 	shared := filepath.Join(r.storage, "Volume2/import")
 	for _, dir := range []string{folder, shared} {
@@ -207,6 +211,7 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 
 // TestImportRejectsFilesThatAreNotAVM checks that files that do not describe a VM are refused with the reason.
 func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
+	skip.IfShort(t)
 	r, folder, _ := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
 	write(t, at("m.ovf"), []byte(testOVF))
@@ -254,6 +259,7 @@ func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
 
 // TestCancelledImportLeavesNothing checks that an import leaves no files when the caller disconnects.
 func TestCancelledImportLeavesNothing(t *testing.T) {
+	skip.IfShort(t)
 	r, folder, _ := importRig(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

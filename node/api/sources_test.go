@@ -475,6 +475,7 @@ func beginsWith(path, word string) bool {
 }
 
 func TestVMIsNotAddedWithoutItsImportedFiles(t *testing.T) {
+	skip.IfShort(t)
 	skipWithoutQEMUImg(t)
 	r := newSourceRig(t)
 	r.must(nil, r.importing(startAtOnce)())
@@ -502,6 +503,7 @@ func TestTrashFillsThePlaceOfALostDirectory(t *testing.T) {
 
 // Regression: a VM that came back during the copy of its disks did not hold its restore point, which could then be removed.
 func TestReturningVMHoldsItsRestorePoint(t *testing.T) {
+	skip.IfShort(t)
 	skipWithoutQEMUImg(t)
 	removing := func(r *sourceRig) func() error {
 		r.must(r.root.VmRemove(r.t.Context(), connect.NewRequest(&apipb.VmRemoveRequest{Name: "web"})))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"quorate/protection"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -43,6 +44,7 @@ func (g *gathering) add(n int) {
 }
 
 func TestNBDServesReadsAtOnceWithinItsMemory(t *testing.T) {
+	skip.IfShort(t)
 	for size, want := range map[int]int{4096: 16, 8 << 20: 4} {
 		g := &gathering{want: want, enough: make(chan struct{})}
 		socket := serve(t, []protection.Image{{Name: "d", Size: 1 << 30, Content: g}})
@@ -75,6 +77,7 @@ func (o overtaken) ReadAt(b []byte, offset int64) (int, error) {
 }
 
 func TestNBDRepliesOutOfOrderWithTheRightData(t *testing.T) {
+	skip.IfShort(t)
 	content := append(bytes.Repeat([]byte{1}, block), bytes.Repeat([]byte{2}, block)...)
 	socket := serve(t, []protection.Image{{Name: "d", Size: 2 * block, Content: overtaken{bytes.NewReader(content), make(chan struct{})}}})
 	out := []byte(run(t, "qemu-io", "-r", "-f", "raw", "-c", "aio_read -P 1 0 64k", "-c", "aio_read -P 2 64k 64k", "-c", "aio_flush",

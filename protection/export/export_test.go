@@ -18,6 +18,7 @@ import (
 	"quorate/protection"
 	"quorate/protection/export"
 	"quorate/protection/store"
+	"quorate/test/kit/skip"
 )
 
 const block = protection.BlockSize
@@ -77,6 +78,7 @@ func serve(t testing.TB, all []protection.Image) (socket string) {
 }
 
 func TestNBD(t *testing.T) {
+	skip.IfShort(t)
 	all, content := images()
 	socket, raw := serve(t, all), filepath.Join(t.TempDir(), "raw")
 	url := func(name string) string { return "nbd+unix:///" + name + "?socket=" + socket }
@@ -144,6 +146,7 @@ func mount(t *testing.T, all []protection.Image) string {
 }
 
 func TestFolder(t *testing.T) {
+	skip.IfShort(t)
 	all, content := images()
 	folder := mount(t, all)
 	disk, overlay := filepath.Join(folder, "disk0.raw"), filepath.Join(t.TempDir(), "overlay")

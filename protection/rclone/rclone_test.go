@@ -14,6 +14,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"quorate/protection/rclone"
+	"quorate/test/kit/skip"
 )
 
 // lockedBucket is a bucket with Object Lock: it refuses data without Content-MD5.
@@ -55,6 +56,7 @@ func roundTrip(t *testing.T, endpoint, content string) {
 }
 
 func TestBucketWithObjectLock(t *testing.T) {
+	skip.IfShort(t)
 	server := httptest.NewServer(lockedBucket(t))
 	defer server.Close()
 	for _, content := range []string{"small", strings.Repeat("large", 1<<21), ""} {
@@ -63,6 +65,7 @@ func TestBucketWithObjectLock(t *testing.T) {
 }
 
 func TestPrivateCA(t *testing.T) {
+	skip.IfShort(t)
 	server := httptest.NewTLSServer(lockedBucket(t))
 	defer server.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
@@ -76,6 +79,7 @@ func TestPrivateCA(t *testing.T) {
 // TestProxy uses an endpoint on which nothing listens. Go bypasses the proxy for loopback addresses, so the
 // endpoint has the unspecified address.
 func TestProxy(t *testing.T) {
+	skip.IfShort(t)
 	proxy := httptest.NewServer(lockedBucket(t))
 	defer proxy.Close()
 	for _, name := range []string{"HTTP_PROXY", "http_proxy"} {

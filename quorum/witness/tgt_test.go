@@ -9,6 +9,7 @@ import (
 	"quorate/host/disk"
 	"quorate/host/disk/iscsi"
 	"quorate/quorum"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -31,6 +32,7 @@ func login(t *testing.T, portal, node string) disk.LUN {
 // TestWokenHostOnTgt checks on a real target that a host that resumes after a hang cannot write any block,
 // although its session is valid.
 func TestWokenHostOnTgt(t *testing.T) {
+	skip.IfShort(t)
 	_, portal := tgttest.Start(t, tgt.Options{
 		IQN: iqn, LUNs: []tgt.LUN{{Number: 1, Name: "Q", Size: 128 << 20, ID: "51000001", Serial: "A0001"}},
 	})

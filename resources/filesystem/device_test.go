@@ -1,3 +1,5 @@
+//quorate:tests drivers
+
 package filesystem
 
 import (

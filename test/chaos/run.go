@@ -363,12 +363,12 @@ func (r *run) summary() string {
 	r.history.mu.Lock()
 	defer r.history.mu.Unlock()
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("seed %d: %d acknowledged writes; %d ended VM processes, of which %d were needless kills; commands by exit status:",
-		r.seed, r.history.disks.writes, r.history.kills.judged, r.history.kills.needless))
+	fmt.Fprintf(&text, "seed %d: %d acknowledged writes; %d ended VM processes, of which %d were needless kills; commands by exit status:",
+		r.seed, r.history.disks.writes, r.history.kills.judged, r.history.kills.needless)
 	for _, name := range slices.Sorted(maps.Keys(r.statuses)) {
-		text.WriteString(fmt.Sprintf("\n%-20s", name))
+		fmt.Fprintf(&text, "\n%-20s", name)
 		for _, status := range slices.Sorted(maps.Keys(r.statuses[name])) {
-			text.WriteString(fmt.Sprintf(" %4d × %-3d", r.statuses[name][status], status))
+			fmt.Fprintf(&text, " %4d × %-3d", r.statuses[name][status], status)
 		}
 	}
 	return text.String()

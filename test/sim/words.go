@@ -39,11 +39,11 @@ func (s storyCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	for _, f := range fields {
 		switch {
 		case f.Type == zapcore.StringType:
-			text.WriteString(fmt.Sprintf(" %s=%q", f.Key, f.String))
+			fmt.Fprintf(&text, " %s=%q", f.Key, f.String)
 		case f.Interface != nil:
-			text.WriteString(fmt.Sprintf(" %s=%v", f.Key, f.Interface))
+			fmt.Fprintf(&text, " %s=%v", f.Key, f.Interface)
 		default:
-			text.WriteString(fmt.Sprintf(" %s=%d", f.Key, f.Integer))
+			fmt.Fprintf(&text, " %s=%d", f.Key, f.Integer)
 		}
 	}
 	s.n.w.tell(s.n.name, "%s", text.String())

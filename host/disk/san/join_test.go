@@ -48,6 +48,7 @@ func admit(t *testing.T, s *San, url string, key disk.Key) *disk.Guard {
 // TestTargetForEachPort checks that a LUN survives the loss of either port of an array whose ports are separate targets,
 // both if it is new and if a cluster already uses it.
 func TestTargetForEachPort(t *testing.T) {
+	skip.IfShort(t)
 	if tgttest.LIO() {
 		skip.NotApplicable(t, "the relay is made for tgt")
 	}
@@ -93,6 +94,7 @@ func TestTargetForEachPort(t *testing.T) {
 
 // TestTwoSANsWithOneIdentityAreNotJoined has two targets that describe their LUNs alike.
 func TestTwoSANsWithOneIdentityAreNotJoined(t *testing.T) {
+	skip.IfShort(t)
 	_, first := startTarget(t)
 	_, second := startTarget(t, func(o *tgt.Options) { o.IQN = secondIQN })
 	for key := disk.Key(1); key <= 2; key++ {
@@ -105,6 +107,7 @@ func TestTwoSANsWithOneIdentityAreNotJoined(t *testing.T) {
 }
 
 func TestLoginUnderAnotherName(t *testing.T) {
+	skip.IfShort(t)
 	if tgttest.LIO() {
 		skip.NotApplicable(t, "the relay is made for tgt")
 	}

@@ -18,6 +18,7 @@ import (
 	"quorate/host/disk"
 	"quorate/host/disk/iscsi"
 	"quorate/host/disk/kernel"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/tgt/tgttest"
 )
 
@@ -168,6 +169,7 @@ func withMultipath(t *testing.T, id string) kernel.Tree {
 // TestMultipathDeviceIsNotPassedOver checks that the kernel's device of a LUN is offered if iSCSI has one path that
 // works, and is named otherwise.
 func TestMultipathDeviceIsNotPassedOver(t *testing.T) {
+	skip.IfShort(t)
 	var second string
 	_, portal := startTarget(t, tgttest.SecondPortal(t, &second))
 	s := openSan(t, t.TempDir())

@@ -9,6 +9,7 @@ import (
 
 	"quorate/host/disk"
 	"quorate/host/disk/iscsi"
+	"quorate/test/kit/skip"
 )
 
 // onMemory is a probe of a LUN in memory, whose end has data.
@@ -69,6 +70,7 @@ func TestMarkSparesData(t *testing.T) {
 // TestProbeTakesOver takes a LUN from another node as a failover does, on a real target, and makes data
 // durable in both ways.
 func TestProbeTakesOver(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	_, portal := startTarget(t)
 	a, b := openSan(t, t.TempDir()), openSan(t, t.TempDir())

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"quorate/host/disk/iscsi"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/tgt/tgttest"
 )
 
 // TestProbe runs the reservation test between two nodes.
 func TestProbe(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	_, portal := startTarget(t)
 	a, b := openSan(t, t.TempDir()), openSan(t, t.TempDir())
@@ -82,6 +84,7 @@ func TestProbe(t *testing.T) {
 
 // TestCloseTakesKeysBack checks that Close unregisters the key of a probe in progress.
 func TestCloseTakesKeysBack(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	_, portal := startTarget(t)
 	a, b := openSan(t, t.TempDir()), openSan(t, t.TempDir())
@@ -108,6 +111,7 @@ func TestCloseTakesKeysBack(t *testing.T) {
 
 // TestIdleProbeEnds checks that an idle probe's key is unregistered.
 func TestIdleProbeEnds(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	_, portal := startTarget(t)
 	a, b := openSan(t, t.TempDir()), openSan(t, t.TempDir())

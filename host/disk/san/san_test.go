@@ -14,6 +14,7 @@ import (
 
 	"quorate/host/disk"
 	"quorate/host/disk/iscsi"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -45,6 +46,7 @@ func openSan(t *testing.T, dir string) *San {
 // TestFavourites keeps a target over a restart, and finds its LUNs by identity,
 // serial number and URL.
 func TestFavourites(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	target, portal := startTarget(t)
 	dir := t.TempDir()
@@ -98,6 +100,7 @@ func TestFavourites(t *testing.T) {
 }
 
 func TestLogoutOfAPortalThatIsOff(t *testing.T) {
+	skip.IfShort(t)
 	target, portal := startTarget(t, func(*tgt.Options) {})
 	dir := t.TempDir()
 	s := openSan(t, dir)
@@ -118,6 +121,7 @@ func TestLogoutOfAPortalThatIsOff(t *testing.T) {
 
 // TestCHAP checks that a secret is saved and reused, and that a wrong secret saves nothing.
 func TestCHAP(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	_, portal := startTarget(t, func(o *tgt.Options) { o.User, o.Password = "node", "a-secret-of-12" })
 	s := openSan(t, t.TempDir())
@@ -145,6 +149,7 @@ func TestCHAP(t *testing.T) {
 // TestHolds checks that data on a LUN is detected, and that a probe touches neither such a LUN nor one with a
 // foreign key.
 func TestHolds(t *testing.T) {
+	skip.IfShort(t)
 	ctx := t.Context()
 	_, portal := startTarget(t)
 	s := openSan(t, t.TempDir())

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/kit/vhdtest"
 )
 
@@ -116,6 +117,7 @@ func TestChainReadsAsItsModel(t *testing.T) {
 
 // TestQEMUAgrees checks the reader with QEMU's files, and the writer of the tests with QEMU's reader and its replay of a log.
 func TestQEMUAgrees(t *testing.T) {
+	skip.IfShort(t)
 	if _, err := exec.LookPath("qemu-img"); err != nil {
 		t.Skip("there is no qemu-img; install Debian's qemu-utils")
 	}

@@ -9,10 +9,12 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
 func TestSpanningTreeShowsWhenPortsForward(t *testing.T) {
+	skip.IfShort(t)
 	enterNamespace(t)
 	if _, err := exec.LookPath("ip"); err != nil {
 		t.Skip("ip is missing; install Debian's iproute2")

@@ -7,9 +7,12 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"quorate/test/kit/skip"
 )
 
 func TestFeaturesFollowTheInstalledProgram(t *testing.T) {
+	skip.IfShort(t)
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")

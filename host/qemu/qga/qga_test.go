@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -28,6 +29,7 @@ func dial(t *testing.T, path string) *Client {
 
 // TestWithRealAgent runs the client against a real qemu-ga, started on the host.
 func TestWithRealAgent(t *testing.T) {
+	skip.IfShort(t)
 	program, err := exec.LookPath("qemu-ga")
 	if err != nil {
 		t.Skip("qemu-ga is not here: Debian's qemu-guest-agent has it")

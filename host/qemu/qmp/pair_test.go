@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"quorate/test/kit/skip"
 )
 
 // attachTo starts QEMU with a pair's end and further arguments, and attaches to it.
@@ -31,6 +33,7 @@ func attachTo(t *testing.T, args ...string) (*Monitor, error) {
 }
 
 func TestMonitorOutlivesItsPair(t *testing.T) {
+	skip.IfShort(t)
 	m, err := attachTo(t, "-name", "sql01")
 	if err != nil {
 		t.Fatalf("Attach = %v, want a monitor", err)
@@ -42,6 +45,7 @@ func TestMonitorOutlivesItsPair(t *testing.T) {
 }
 
 func TestAttachNoticesThatQEMUHasExited(t *testing.T) {
+	skip.IfShort(t)
 	if _, err := attachTo(t, "-no-such-option"); err == nil || !strings.Contains(err.Error(), "exited immediately") {
 		t.Errorf("Attach to a QEMU with a bad option = %v, want an error that says it exited", err)
 	}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quorate/test/kit/skip"
 )
 
 // startQEMU starts QEMU without a guest and waits until it listens. The socket file appears slightly earlier.
@@ -39,6 +41,7 @@ func startQEMU(t *testing.T) (path string, proc *os.Process) {
 }
 
 func TestRealQEMU(t *testing.T) {
+	skip.IfShort(t)
 	path, proc := startQEMU(t)
 	m, err := Dial(t.Context(), path, Options{Timeout: 10 * time.Second})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/node/agent/sourcemount"
 	"quorate/resources/vm/qemuimg"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/vhdtest"
 )
 
@@ -57,6 +58,7 @@ func (r *rig) importer(t *testing.T, from *pb.ImportSource) *copier {
 }
 
 func TestImagesOfEachFormatAreServedAndCopied(t *testing.T) {
+	skip.IfShort(t)
 	for _, format := range []string{"raw", "qcow2", "vmdk", "vhdx", "avhdx", "vpc", "vdi"} {
 		r := newRig(t)
 		c := r.importer(t, importOf(t, r, format))
@@ -73,6 +75,7 @@ func TestImagesOfEachFormatAreServedAndCopied(t *testing.T) {
 }
 
 func TestImageThatChangesDuringTheCopyIsNotTakenForComplete(t *testing.T) {
+	skip.IfShort(t)
 	r := newRig(t)
 	from := importOf(t, r, "raw")
 	c := r.importer(t, from)

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"quorate/host/qemu/qemucaps"
+	"quorate/test/kit/skip"
 )
 
 func TestQEMUBuildLacks(t *testing.T) {
+	skip.IfShort(t)
 	got := describeBuild(qemucaps.Build{})
 	if !slices.Contains(got.Missing, "the device e1000e, needed by VMs with e1000e NICs") || len(got.Limits) != 2 {
 		t.Errorf("describeBuild without features = %v, want e1000e missing and 2 limits", got)

@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"quorate/cluster/api/apipb"
+	"quorate/test/kit/skip"
 )
 
 func TestProbeTPMStartsSwtpm(t *testing.T) {
+	skip.IfShort(t)
 	real, err := exec.LookPath("swtpm")
 	if err != nil || os.Geteuid() != 0 {
 		t.Skip("needs root and the package swtpm")

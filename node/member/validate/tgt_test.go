@@ -11,6 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/host/disk/iscsi"
 	"quorate/host/disk/san"
+	"quorate/test/kit/skip"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -18,6 +19,7 @@ import (
 // TestTarget validates three nodes on tgt: its reservations hold, and its
 // weaknesses are found. LIO has none of these.
 func TestTarget(t *testing.T) {
+	skip.IfShort(t)
 	_, portal := tgttest.Start(t, tgt.Options{IQN: "iqn.2026-11.test.quorate:san", LUNs: []tgt.LUN{
 		{Number: 1, Name: "Q", Size: 500 << 20, ID: "51000001", Serial: "A0001"},
 		{Number: 2, Name: "V", Size: 8 << 30, ID: "51000002", Serial: "B0002", Thin: true},

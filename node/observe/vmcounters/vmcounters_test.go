@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -45,6 +46,7 @@ func startVM(t testing.TB) *vm.Machine {
 }
 
 func TestCountersOfARealQEMU(t *testing.T) {
+	skip.IfShort(t)
 	mc := startVM(t)
 	var c Counters
 	wait.For(t, "the firmware has read the boot sector", func() bool {

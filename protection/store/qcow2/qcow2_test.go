@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"quorate/protection/store/qcow2"
+	"quorate/test/kit/skip"
 )
 
 const (
@@ -131,6 +132,7 @@ func check(t *testing.T, image []byte) int {
 }
 
 func TestCommitSurvivesPowerCuts(t *testing.T) {
+	skip.IfShort(t)
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		lower, upper := randomContent(r, 2), randomContent(r, 3)
@@ -166,6 +168,7 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 }
 
 func TestQEMUReadsCompressedBlocks(t *testing.T) {
+	skip.IfShort(t)
 	c := content{}
 	for block := range int64(200) {
 		c[block] = byte(block)
@@ -199,6 +202,7 @@ func (w sparseWriter) Write(b []byte) (int, error) {
 }
 
 func TestLargeImageHasRightRefcounts(t *testing.T) {
+	skip.IfShort(t)
 	check(t, nil) // skips without qemu-img
 	f, _ := os.Create(filepath.Join(t.TempDir(), "image"))
 	defer f.Close()
@@ -216,6 +220,7 @@ func TestLargeImageHasRightRefcounts(t *testing.T) {
 }
 
 func TestShrinkingKeepsTheBlocksThatAreNotCovered(t *testing.T) {
+	skip.IfShort(t)
 	for seed := range uint64(8) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		all := content{}

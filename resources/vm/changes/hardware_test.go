@@ -13,6 +13,7 @@ import (
 	"quorate/resources"
 	"quorate/resources/vm"
 	"quorate/resources/vm/firmware"
+	"quorate/test/kit/skip"
 )
 
 func setHardware(t *testing.T, folder string, c Hardware) (vm.Settings, error) {
@@ -29,6 +30,7 @@ func setHardware(t *testing.T, folder string, c Hardware) (vm.Settings, error) {
 }
 
 func TestFirmwareIsChangedThereAndBack(t *testing.T) {
+	skip.IfShort(t)
 	folder := written(t, byHand)
 	variables := func() []byte { text, _ := os.ReadFile(filepath.Join(folder, "firmware.fd")); return text }
 	if s, err := setHardware(t, folder, Hardware{Firmware: new("UEFI")}); err != nil || len(s.Disks) != 3 || len(variables()) == 0 {
@@ -52,6 +54,7 @@ func TestFirmwareIsChangedThereAndBack(t *testing.T) {
 }
 
 func TestRefusedHardwareChangesNothing(t *testing.T) {
+	skip.IfShort(t)
 	folder := written(t, byHand)
 	if err := os.WriteFile(filepath.Join(folder, "firmware.fd"), []byte("damaged"), 0o640); err != nil {
 		t.Fatal(err)

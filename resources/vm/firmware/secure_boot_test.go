@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"quorate/test/kit/skip"
 )
 
 const testHeader = 72
@@ -62,6 +64,7 @@ func valueIn(t *testing.T, file []byte, id variableID) string {
 }
 
 func TestInstalledTemplateHasMicrosoftsCertificates(t *testing.T) {
+	skip.IfShort(t)
 	f, err := Find(Dirs, "pc-q35-7.2", true)
 	if err != nil {
 		t.Skip(err)

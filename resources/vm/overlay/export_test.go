@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 // evicting is a context that deletes a directory when a copy first checks it.
@@ -21,6 +22,7 @@ func (e evicting) Err() error { return os.RemoveAll(e.dir) }
 // TestImportFailsIfItsSourceIsDeleted checks that an import fails if its source is deleted, because the VM
 // would otherwise get its disks back with an empty TPM.
 func TestImportFailsIfItsSourceIsDeleted(t *testing.T) {
+	skip.IfShort(t)
 	d := Disks{Folder: t.TempDir(), All: []vm.Disk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}}}
 	exported := filepath.Join(t.TempDir(), "content")
 	// The layer keeps its name too, so that the import copies it, as it does from another volume.

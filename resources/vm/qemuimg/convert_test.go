@@ -6,11 +6,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"quorate/test/kit/skip"
 )
 
 // TestImageLeadsQEMUToNoOtherFile checks that qemu-img cannot reach another host file, even through an image
 // that was mistaken for self-contained.
 func TestImageLeadsQEMUToNoOtherFile(t *testing.T) {
+	skip.IfShort(t)
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	secret := at("secret")

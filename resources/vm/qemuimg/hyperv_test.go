@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quorate/host/image"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/vhdtest"
 )
 
@@ -53,6 +54,7 @@ func randomBytes(n int) []byte {
 
 // TestChainIsCopiedAndServed has a disk of a terabyte, which would take minutes if its holes were read.
 func TestChainIsCopiedAndServed(t *testing.T) {
+	skip.IfShort(t)
 	const size = 1<<40 + 512
 	dir, want := t.TempDir(), randomBytes(9<<20)
 	at := int64(size - len(want))

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"quorate/test/kit/fullfs"
+	"quorate/test/kit/skip"
 )
 
 // TestRunLeavesNoFileInUse removes a file as soon as qemu-img has seen it. An import does that with a disk that has filled its volume,
 // and the next VM needs the space.
 func TestRunLeavesNoFileInUse(t *testing.T) {
+	skip.IfShort(t)
 	if _, err := exec.LookPath("qemu-img"); err != nil {
 		t.Skip("qemu-img is not here; install Debian's qemu-utils")
 	}

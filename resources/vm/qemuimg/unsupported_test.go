@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"quorate/host/image"
+	"quorate/test/kit/skip"
 )
 
 func TestFormatThatTheBuildLacksIsRefusedWithARemedy(t *testing.T) {
+	skip.IfShort(t)
 	if _, err := exec.LookPath("qemu-img"); err != nil || os.Getuid() != 0 {
 		t.Skip("needs root and qemu-img")
 	}

@@ -83,13 +83,13 @@ func (c *cmdVMDelete) run(ctx context.Context, cl *client.Client, args []string)
 // deletionText describes the files that are about to be deleted.
 func deletionText(m *apipb.VmDeleteResponse) string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("The directory %s will be deleted with all disks in it", kit.Sanitize(m.Folder)))
+	fmt.Fprintf(&text, "The directory %s will be deleted with all disks in it", kit.Sanitize(m.Folder))
 	if m.Saved {
 		text.WriteString(", and with the VM's saved memory")
 	}
 	text.WriteString(".\n")
 	if len(m.Disks) > 0 {
-		text.WriteString(fmt.Sprintf("So will its disks on other volumes: %s.\n", kit.Sanitize(strings.Join(m.Disks, ", "))))
+		fmt.Fprintf(&text, "So will its disks on other volumes: %s.\n", kit.Sanitize(strings.Join(m.Disks, ", ")))
 	}
 	if n := len(m.Foreign); n > 0 {
 		text.WriteString("It also contains files that do not belong to the VM:\n")
@@ -97,7 +97,7 @@ func deletionText(m *apipb.VmDeleteResponse) string {
 			text.WriteString("  " + kit.Sanitize(name) + "\n")
 		}
 		if n > foreignShown {
-			text.WriteString(fmt.Sprintf("  and %d more\n", n-foreignShown))
+			fmt.Fprintf(&text, "  and %d more\n", n-foreignShown)
 		}
 	}
 	if m.TrashKeepMs > 0 {
