@@ -99,7 +99,7 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 	return now, nil
 }
 
-// readMarker returns the ID in a marker, or an empty string. It follows no link: whoever can write to the share could otherwise have a
+// readMarker returns the ID in a marker, or an empty string. It follows no link: a user who can write to the share could otherwise have a
 // file of this server copied into the database.
 func readMarker(path string) string {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
