@@ -27,6 +27,11 @@ import (
 // command differently would have different databases.
 const Format = 18
 
+// PreviousFormat is the format of the previous release, and the oldest in which this build runs a cluster. An older database is
+// replayed under the rules of its own format, and then raised to this one before anything else happens (AwaitsUpgrade). So only the
+// code that Apply reaches depends on older formats.
+const PreviousFormat = 17
+
 // OutageFormat is the format from which all nodes hold their VMs without a lease, and know leases from the storage.
 const OutageFormat = 18
 
@@ -43,7 +48,7 @@ const LeaseFormat = 14
 // ProtectionFormat is the format from which all nodes know checkpoints and backups of VMs.
 const ProtectionFormat = 13
 
-// OldestFormat is the first format that was released. Every later build supports it.
+// OldestFormat is the first format that was released. Every later build opens it.
 const OldestFormat = 8
 
 // These maps hold the options declared in cluster.proto, by full name of field, value or message. since has
@@ -172,7 +177,7 @@ func tooEarly(s *pb.State, need uint32) message.Text {
 	return catalog.NeedsNewerFormat.With(need, FormatOf(s))
 }
 
-// clusterUpgrade changes the database to a newer format, if all nodes support it.
+// clusterUpgrade changes the database to a newer format, if all nodes support it or the leader has found the others absent.
 func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Result {
 	from := FormatOf(d.s)
 	if k.Format <= from {
@@ -182,7 +187,7 @@ func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Resul
 		return refuse(pb.Code_CODE_REFUSED, catalog.UpgradeDuringImageUpdate.With())
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
-		if n := d.s.Nodes[id]; FormatOfNode(n) < k.Format && !mutant.On("format ahead of a node") {
+		if n := d.s.Nodes[id]; FormatOfNode(n) < k.Format && !k.DespiteAbsentNodes && !mutant.On("format ahead of a node") {
 			return refuse(pb.Code_CODE_REFUSED, catalog.NodeTooOldForFormat.With(n.Name, n.Facts.GetVersion(), FormatOfNode(n), k.Format))
 		}
 	}

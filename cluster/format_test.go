@@ -78,6 +78,7 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 	settings(seen)
 	delete(seen, "quorate.cluster.v1.Command.cluster_upgrade") // this command changes the format itself
 	delete(seen, "quorate.cluster.v1.ClusterUpgrade.format")
+	delete(seen, "quorate.cluster.v1.ClusterUpgrade.despite_absent_nodes")
 	const file = "testdata/formats.txt"
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -50,6 +50,7 @@ overrides:
     recommends: [xfsprogs, e2fsprogs, smartmontools, ipmitool]
     suggests: [fence-agents, resource-agents, sshfs, rclone]
     scripts:
+      preinstall: packaging/check-upgrade
       postinstall: packaging/deb/postinst
       preremove: packaging/deb/prerm
       postremove: packaging/deb/postrm
@@ -58,6 +59,7 @@ overrides:
     recommends: [xfsprogs, e2fsprogs, smartmontools, ipmitool]
     suggests: [resource-agents, fuse-sshfs, rclone]
     scripts:
+      preinstall: packaging/check-upgrade
       postinstall: packaging/rpm/post
       preremove: packaging/rpm/preun
       postremove: packaging/rpm/postun

@@ -132,7 +132,7 @@ suite-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, s
 	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(VERBOSE_TEST) -timeout=60m ./host/disk/iscsi -run=TestLateWrites
 
 suite-stored-data: lab-deps ## the data that each release has stored, and the upgrades from them
-	QUORATE_ALL=1 $(VERBOSE_TEST) -timeout=60m -parallel=2 ./test/e2e -run='^Test(DataOf|RollingUpgrade|UpgradeOfTheLeader)'
+	QUORATE_ALL=1 $(VERBOSE_TEST) -timeout=60m -parallel=2 ./test/e2e -run='^Test(DataOf|RollingUpgrade|UpgradeOfTheLeader|UpgradeFromAnOlder)'
 
 suite-slow: ## `make test` with its slow tests, and without a retry: over an hour
 	@$(MAKE) --no-print-directory test QUORATE_ALL=1 QUORATE_GUEST=1 SIM_FRESH=30 RETRY=

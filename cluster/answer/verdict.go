@@ -107,7 +107,7 @@ func promiseState(s *apipb.StatusResponse, info *apipb.PromiseInfo) string {
 // lacksEvidence reports whether a promise has an unconfirmed finding, or rests on the report of a node that has made none.
 func lacksEvidence(s *apipb.StatusResponse, name string) bool {
 	isReported := slices.ContainsFunc(promise.All, func(p promise.Promise) bool { return p.Name == name && p.Reported })
-	withoutReport := []*message.Entry{catalog.NodeNotChecked, catalog.NodeChecksExpired, catalog.ChecksNeedUpgrade}
+	withoutReport := []*message.Entry{catalog.NodeNotChecked, catalog.NodeChecksExpired, catalog.DatabaseAwaitsUpgrade}
 	isAway := func(n *apipb.NodeInfo) bool { return n.DownSinceMs != 0 || n.State == "unmonitored" || n.Wait != nil }
 	if isReported && slices.ContainsFunc(s.Nodes, isAway) {
 		return true

@@ -145,7 +145,7 @@ func TestEachFaultBreaksItsPromise(t *testing.T) {
 		{"failover", unconfirmed, "has not finished", func(o objects) { o.web.Check.Files = []string{"/iso"} }},
 		{"failover", unconfirmed, "s2 has not finished", func(o objects) { o.s2.Epoch++ }},
 		{"failover", unconfirmed, "s2 has stopped reporting", func(o objects) { o.s2.Checks.Expired = true }},
-		{"nodes", broken, "format", func(o objects) { o.s.Cluster.Format = 16 }},
+		{"nodes", broken, "not upgraded yet: that waits until these nodes", func(o objects) { o.s.Cluster.Format = 16 }},
 		{"nodes", broken, "s2 is drained", func(o objects) { o.s2.Drain = &pb.Drain{DoneMs: 1} }},
 		{"vms", broken, "web could not start: gone", func(o objects) { o.web.Check.Fault = "gone" }},
 		{"vms", unconfirmed, "files of web", func(o objects) { o.web.Check = nil }},

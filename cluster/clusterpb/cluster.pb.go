@@ -22553,10 +22553,13 @@ func (x *GossipKey) GetHash() []byte {
 
 // ClusterUpgrade moves the database format forward.
 type ClusterUpgrade struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Format uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
+	// The formats of the nodes are not checked, because the nodes that lack the format are off. A program before format 18 does not know
+	// this field, and stops its replica.
+	DespiteAbsentNodes bool `protobuf:"varint,2,opt,name=despite_absent_nodes,json=despiteAbsentNodes,proto3" json:"despite_absent_nodes,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ClusterUpgrade) Reset() {
@@ -22594,6 +22597,13 @@ func (x *ClusterUpgrade) GetFormat() uint32 {
 		return x.Format
 	}
 	return 0
+}
+
+func (x *ClusterUpgrade) GetDespiteAbsentNodes() bool {
+	if x != nil {
+		return x.DespiteAbsentNodes
+	}
+	return false
 }
 
 type NodeAdd struct {
@@ -33983,9 +33993,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\"(\n" +
+	"\x04hash\x18\x02 \x01(\fR\x04hash\"Z\n" +
 	"\x0eClusterUpgrade\x12\x16\n" +
-	"\x06format\x18\x01 \x01(\rR\x06format\"7\n" +
+	"\x06format\x18\x01 \x01(\rR\x06format\x120\n" +
+	"\x14despite_absent_nodes\x18\x02 \x01(\bR\x12despiteAbsentNodes\"7\n" +
 	"\aNodeAdd\x12,\n" +
 	"\x04node\x18\x01 \x01(\v2\x18.quorate.cluster.v1.NodeR\x04node\" \n" +
 	"\n" +

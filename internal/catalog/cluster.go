@@ -125,6 +125,11 @@ var (
 		"this needs format {need} of the database, which has format {format}: run `{action}` when all nodes have a version that "+
 			"supports it (`{action2}` names the others)",
 		"cluster upgrade", "cluster show")
+	RefusedUntilUpgrade = phrase("refused-until-upgrade",
+		"nothing can be changed until the database, which is from an older release, is upgraded: {reason}; see `{action}`",
+		"status")
+	UpgradeWaitsForNodes     = phrase("upgrade-waits-for-nodes", "that waits until these nodes run this version or are off: {nodes}")
+	UpgradeWaitsForLeader    = phrase("upgrade-waits-for-leader", "the leader does that as soon as it has quorum")
 	TwoClauses               = phrase("two-clauses", "{first}; {second}")
 	NounResourceOf           = phrase("noun-resource-of", "resource of {vm}")
 	EntryNotACommand         = phrase("entry-not-a-command", "entry {index} is not a command: {cause}")

@@ -65,11 +65,11 @@ var (
 		"It is unknown whether its VMs could start, and whether it reaches the backup targets.",
 		"Look at the log of its clusterd, and restart that: {action}",
 		"node show {node:sh}")
-	ChecksNeedUpgrade = problem("checks-need-upgrade", "checks", warning,
-		"the cluster's database has a format in which the nodes cannot report their checks",
-		"It is unknown whether the VMs and replicas could start.",
-		"Update all nodes, and run: {action}",
-		"cluster upgrade")
+	DatabaseAwaitsUpgrade = problem("database-awaits-upgrade", "version", severe,
+		"the database is from an older release, and is not upgraded yet{reason}",
+		"Nodes with this version start no VM, fail none over, and refuse changes.",
+		"Stop all VMs and nodes, install this version on each node, and start the nodes. To see their versions, run: {action}",
+		"cluster show")
 	VMNetworkLacking = problem("vm-network-lacking", "network", warning,
 		"the VM network {network} is not on every node{reason}",
 		"A VM on that network cannot start there.",

@@ -64,7 +64,8 @@ const (
 func (h *API) options() connect.HandlerOption {
 	return connect.WithHandlerOptions(
 		connect.WithInterceptors(rpcerr.Codes{}, limit.Interceptor{}),
-		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, recording{h}, tagChecks{h}, connect.UnaryInterceptorFunc(h.privileged)),
+		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, recording{h}, upgradeGate{h}, tagChecks{h}),
+		connect.WithInterceptors(connect.UnaryInterceptorFunc(h.privileged)),
 		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {
 			return []connect.HandlerOption{bounded.Requests(maxRequest(s.Schema.(protoreflect.MethodDescriptor)))}

@@ -128,13 +128,6 @@ func TestSecondFactorOfADirectoryUserWithServer(t *testing.T) {
 	a.signedIn("ben", directoryPassword)
 }
 
-func atFormat(t *testing.T, format uint32) *accountNode {
-	n := startUnjoinedNode(t, t.TempDir())
-	must(t, n.Found(t.Context(), "c", format))
-	must(t, n.current().admin.WaitLeader(t.Context()))
-	return withAccounts(t, n)
-}
-
 func TestWrongCodesLockTheSecondFactor(t *testing.T) {
 	a := withAccounts(t, soleMember(t))
 	a.addUser("anna", "admin")
@@ -250,35 +243,4 @@ func TestUsersSeeAndEndTheirSessions(t *testing.T) {
 	request := &apipb.SessionEndRequest{User: "monitor", Ids: []string{res.Msg.Sessions[0].Id}}
 	wantError(t, "an administrator's revocation of a file from root", end(anna, request), "only root")
 	must(t, end(a.root, request))
-}
-
-func TestSigningInAtFormat16(t *testing.T) {
-	a := atFormat(t, 16)
-	a.addUser("anna", "admin")
-	v := a.signedIn("anna", testPassword)
-	_, recovery := v.enrol(testPassword)
-	_, err := a.login("anna", testPassword, "wrong")
-	wantError(t, "a wrong code", err, "the code is wrong")
-	_, err = a.login("anna", testPassword, recovery[0])
-	must(t, err)
-	_, err = a.root.Accounts.SignInPolicySet(t.Context(), connect.NewRequest(&apipb.SignInPolicySetRequest{SecondFactor: "admin"}))
-	wantError(t, "a policy", err, "cluster upgrade")
-	v.post("/sessions/display").open("/users").sees("no limit")
-	before, err := a.console.Fingerprint("192.0.2.1")
-	must(t, err)
-
-	a.current().db.View(func(s *pb.State) {
-		if s.Sessions != nil || s.ConsoleKey != nil {
-			t.Errorf("the database has sessions (%v) or a key of the console, which older nodes do not know", s.Sessions)
-		}
-	})
-	wait.For(t, "the database is upgraded", func() bool {
-		upgrade := &pb.ClusterUpgrade{Format: cluster.SignInFormat}
-		_, err := a.current().admin.Propose(t.Context(), &pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: upgrade}})
-		return err == nil
-	})
-	wait.For(t, "the session is recorded", func() bool { return strings.Contains(v.open("/account").text(), "this session") })
-	if after, err := a.console.Fingerprint("192.0.2.1"); err != nil || after == before {
-		t.Errorf("the fingerprint after the upgrade = %s, %v, want one of the console's own key", after, err)
-	}
 }

@@ -31,6 +31,7 @@ func (m *part) runLeader() {
 	var c *cluster.Controller
 	var term uint64
 	var quiet time.Duration
+	var awaitedUpgrade time.Time // when the database last awaited its upgrade
 	var witness cluster.WitnessWatch
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -47,9 +48,17 @@ func (m *part) runLeader() {
 		m.transport.SetLeader(m.LeaderNode())
 		changing := busy.Has("change") // read before the status, so that the status includes a finished change
 		st := m.leaderStatus()
-		if !st.IsLeader {
+		switch {
+		case !st.IsLeader:
 			c, witness = nil, cluster.WitnessWatch{}
-		} else if leadership(st).MayDecide(time.Now(), m.timings().Short) {
+		case !leadership(st).MayDecide(time.Now(), m.timings().Short):
+		case m.db.CheckUpgraded() != nil:
+			m.upgradeOlderDatabase(st, busy, &wg)
+			awaitedUpgrade = time.Now()
+		default:
+			if awaitedUpgrade.After(st.LeaderSince) { // the agents have only now started, so their nodes get as long as after an election
+				st.LeaderSince = awaitedUpgrade
+			}
 			if c == nil || term != st.Term {
 				c, term = cluster.NewController(m.defaultProfile), st.Term
 				// Use the silence reported by the voters that elected this node; later reports do not apply

@@ -107,12 +107,12 @@ func TestOutdatedNodeAsksForUpgrade(t *testing.T) {
 // that older nodes can join.
 func TestClusterBeginsInTheFormatThatItIsGiven(t *testing.T) {
 	n := startUnjoinedNode(t, t.TempDir())
-	if err := n.Found(t.Context(), "c", cluster.OldestFormat); err != nil {
+	if err := n.Found(t.Context(), "c", cluster.PreviousFormat); err != nil {
 		t.Fatal(err)
 	}
 	n.current().db.View(func(s *pb.State) {
-		if cluster.FormatOf(s) != cluster.OldestFormat {
-			t.Errorf("database format = %d, want %d", cluster.FormatOf(s), cluster.OldestFormat)
+		if cluster.FormatOf(s) != cluster.PreviousFormat {
+			t.Errorf("database format = %d, want %d", cluster.FormatOf(s), cluster.PreviousFormat)
 		}
 	})
 }

@@ -177,24 +177,34 @@ func (m *part) start(fresh bool) error {
 	m.admin.Cluster, m.admin.Incarnation, m.admin.Raft, m.admin.Witness, m.admin.Local = m, m.incarnation, m.raft, m.hosting, m.n.api
 	m.follower = keys.NewFollower(m.admin, func() bool { return m.leaderStatus().IsLeader })
 	m.admin.Keys = m.follower
-	m.agent.Start()
 	m.wg.Go(m.syncPeers)
 	m.wg.Go(m.follower.Run)
 	m.wg.Go(m.findLost)
 	m.wg.Go(m.syncTimings)
 	m.wg.Go(m.runLeader)
-	m.wg.Go(m.relieveEarlierLeader)
 	m.wg.Go(m.hosting.run)
 	m.wg.Go(m.watchReplica)
 	m.wg.Go(m.reportFacts)
-	m.wg.Go(m.watchPaths)
-	m.wg.Go(m.pollLoad)
 	m.wg.Go(m.watchRemoval)
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(m.hideSecretsInLog)
 	m.n.record.Join(m.recordMembership())
 	m.wg.Go(func() { m.n.record.Follow(m.ctx, m.recordMembership()) })
 	m.startHistory()
+	m.wg.Go(func() {
+		if m.waitForUsableDatabase() {
+			m.startWorkers()
+		}
+	})
+	return nil
+}
+
+// startWorkers starts the agent, and all else that acts on the database and is not needed for quorum.
+func (m *part) startWorkers() {
+	opt := m.n.opt
+	m.agent.Start()
+	m.wg.Go(m.watchPaths)
+	m.wg.Go(m.pollLoad)
 	m.wg.Go(func() { estate.Run(m.admin) })
 	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
 	m.wg.Go(func() { servers.EraseFormerWitnesses(m.admin, func() bool { return m.leaderStatus().IsLeader }) })
@@ -226,7 +236,6 @@ func (m *part) start(fresh bool) error {
 		Cluster: m, DB: m.db, Node: m.id.NodeName, Observe: m.admin.Observe, Path: opt.OutagesPath(m.id.ClusterID), Log: m.log.Named("notify"),
 	}
 	m.wg.Go(func() { outages.Run(m.ctx) })
-	return nil
 }
 
 // startTransport starts the raft transport. A node that has not received the database yet uses the peer

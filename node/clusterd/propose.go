@@ -31,6 +31,9 @@ func (m *part) Propose(ctx context.Context, cmd *pb.Command) (*pb.Result, error)
 // ProposeAgain is like Propose for a command that already has an ID. A command that is committed twice is
 // applied once.
 func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, error) {
+	if err := m.db.CheckUpgraded(); err != nil && !cluster.PrecedesUpgrade(cmd) {
+		return nil, err
+	}
 	if cmd.AtMs == 0 {
 		cmd.AtMs = time.Now().UnixMilli()
 	}

@@ -9,6 +9,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/trust"
+	"quorate/internal/catalog"
 	"quorate/internal/message"
 	"quorate/internal/message/messagepb"
 )
@@ -46,8 +47,21 @@ func (r *Database) Allowed(cmd *pb.Command) error {
 	var early error
 	r.View(func(s *pb.State) { early = cluster.Allowed(s, cmd) })
 	if early != nil {
-		messageText := message.OfError(early)
-		return &RefusedError{&pb.Result{Code: pb.Code_CODE_REFUSED, Message: messageText.String(), CodedMessage: messagepb.Of(messageText)}}
+		return refusal(message.OfError(early))
 	}
 	return nil
+}
+
+// CheckUpgraded returns an error while the database awaits its upgrade from an older release (cluster.AwaitsUpgrade).
+func (r *Database) CheckUpgraded() (err error) {
+	r.View(func(s *pb.State) {
+		if cluster.AwaitsUpgrade(s) {
+			err = refusal(catalog.RefusedUntilUpgrade.With(cluster.UpgradeWaitsFor(s)))
+		}
+	})
+	return err
+}
+
+func refusal(why message.Text) error {
+	return &RefusedError{&pb.Result{Code: pb.Code_CODE_REFUSED, Message: why.String(), CodedMessage: messagepb.Of(why)}}
 }

@@ -49,6 +49,10 @@ func (h *Handlers) CreateCluster(ctx context.Context, r *apipb.CreateRequest, te
 	if err != nil {
 		return err
 	}
+	format, err := commonFormat(others)
+	if err != nil {
+		return err
+	}
 	if m == nil {
 		if err := h.checkWitness(ctx, r, others); err != nil {
 			return err
@@ -62,7 +66,7 @@ func (h *Handlers) CreateCluster(ctx context.Context, r *apipb.CreateRequest, te
 	}
 	if m == nil {
 		tell.Say("found", "cluster %s with node %s", r.Name, h.server.Opt.Name)
-		if err := h.Node.Found(ctx, r.Name, commonFormat(others)); err != nil {
+		if err := h.Node.Found(ctx, r.Name, format); err != nil {
 			return err
 		}
 		m = h.member.Current()
@@ -277,13 +281,16 @@ func (h *Handlers) loginOther(ctx context.Context, portal string, o *member.Enro
 	return refusal
 }
 
-// commonFormat returns the newest database format that this node and the others support.
-func commonFormat(others []*member.Enrollee) uint32 {
+// commonFormat returns the newest database format that this node and the others support. It refuses nodes before the previous release.
+func commonFormat(others []*member.Enrollee) (uint32, error) {
 	format := uint32(cluster.Format)
 	for _, o := range others {
-		format = min(format, max(o.About.Format, cluster.OldestFormat))
+		if o.About.Format < cluster.PreviousFormat {
+			return 0, rpcerr.Refused(catalog.NodeAddFailed.Err(o.Name, catalog.VersionTooOld.Err(o.About.Version)))
+		}
+		format = min(format, o.About.Format)
 	}
-	return format
+	return format, nil
 }
 
 // Join implements the service. A member calls it to add this node to its cluster.

@@ -5,9 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/node/link/peer"
 	"quorate/node/localdb"
 	"quorate/node/member"
 )
@@ -32,11 +35,14 @@ func TestNodeOfAnOlderVersionKeepsTheFormat(t *testing.T) {
 		cluster.Format - 1: {
 			{About: &apipb.NodeDescription{Format: cluster.Format}}, {About: &apipb.NodeDescription{Format: cluster.Format - 1}},
 		},
-		cluster.OldestFormat: {{About: &apipb.NodeDescription{Version: "before"}}},
 	} {
-		if got := commonFormat(others); got != want {
-			t.Errorf("%d, want %d", got, want)
+		if got, err := commonFormat(others); got != want || err != nil {
+			t.Errorf("commonFormat = %d, %v, want %d", got, err, want)
 		}
+	}
+	older := []*member.Enrollee{{Node: &peer.Node{Name: "s2"}, About: &apipb.NodeDescription{Format: cluster.PreviousFormat - 1}}}
+	if _, err := commonFormat(older); connect.CodeOf(err) != connect.CodeFailedPrecondition {
+		t.Errorf("commonFormat with a node before the previous release = %v, want a refusal", err)
 	}
 }
 

@@ -34,10 +34,7 @@ func TestLargestVolumeAndDisk(t *testing.T) {
 	s.Must("s1", "vm", "add", "db")
 	s.GrowLUN("V", 63<<40)
 
-	s.Upgrade("s1")
-	refusedWith(s, "cluster upgrade", "csv", "grow", "Volume1")
-	refusedWith(s, "cluster upgrade", "vm", "disk", "grow", "db", "disk0.raw", "--size", "62TiB")
-	s.Must("s1", "cluster", "upgrade")
+	upgradeSingleNode(s)
 	refusedWith(s, "62 TiB", "vm", "create", "huge", "--disk-size", "63TiB")
 	s.Must("s1", "vm", "disk", "grow", "db", "disk0.raw", "--size", "62TiB")
 	s.Must("s1", "csv", "grow", "Volume1")

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"quorate/cluster"
 	"quorate/test/kit/release"
 	"quorate/test/kit/skip"
 	"quorate/test/stage"
@@ -111,12 +110,10 @@ func writeDisk(s *stage.Stage, dir string, mib int) (copied string) {
 
 func upgradeSingleNode(s *stage.Stage) {
 	s.Upgrade("s1")
-	s.Eventually("the database can be upgraded and the volume is mounted", func() error {
-		if out, code := s.Sh("s1", "clusterctl cluster upgrade && mountpoint /ClusterStorage/Volume1"); code != 0 {
+	awaitNewestFormat(s)
+	s.Eventually("the volume is mounted", func() error {
+		if out, code := s.Sh("s1", "mountpoint /ClusterStorage/Volume1"); code != 0 {
 			return fmt.Errorf("exit status %d: %s", code, out)
-		}
-		if f := formatOf(s, "s1"); f.Format != cluster.Format {
-			return fmt.Errorf("the format is %+v, want %d", f, cluster.Format)
 		}
 		return nil
 	})

@@ -21,44 +21,49 @@ import (
 func TestUpgradeOfTheLeaderCostsNoVM(t *testing.T) {
 	t.Parallel()
 	const slowStart = 2500 * time.Millisecond
-	for _, commit := range []string{release.Third, release.Fourth} {
-		for _, c := range []struct {
-			name, mode string
-			nodes      int
-		}{
-			{name: "one node", nodes: 1},
-			{name: "two nodes and a witness", nodes: 2},
-			{name: "two nodes without a witness", nodes: 2, mode: "node-majority"},
-			{name: "disk-only", nodes: 2, mode: "disk-only"},
-			{name: "three nodes", nodes: 3},
-		} {
-			t.Run(commit[:8]+", "+c.name, func(t *testing.T) {
-				t.Parallel()
-				if commit != release.Fourth || c.mode != "node-majority" {
-					skip.Slow(t)
-				}
-				s := stage.RaiseWith(t, c.nodes, release.Programs(t, commit))
-				s.Create()
-				if c.mode != "" {
-					s.Must("s1", "quorum", "set", c.mode)
-				}
-				s.Furnish()
-				leader := leaderOf(s)
-				owner := leader
-				if c.nodes > 1 {
-					owner = s.Other(leader)
-				}
-				s.Home(owner)
-				pid := vmProcess(s, owner)
-				withLongLeases(s, leader, func() {
-					s.Check(s.Lab.StopDaemon(t.Context(), leader, "clusterd"))
-					s.Pass(slowStart)
-					s.StartDaemon(leader, "clusterd")
-				})
-				checkSameProcess(s, owner, pid, "the upgrade of the leader")
+	for _, c := range []struct {
+		name, mode string
+		nodes      int
+	}{
+		{name: "one node", nodes: 1},
+		{name: "two nodes and a witness", nodes: 2},
+		{name: "two nodes without a witness", nodes: 2, mode: "node-majority"},
+		{name: "disk-only", nodes: 2, mode: "disk-only"},
+		{name: "three nodes", nodes: 3},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			if c.mode != "node-majority" {
+				skip.Slow(t)
+			}
+			s := stage.RaiseWith(t, c.nodes, release.Programs(t, release.Fourth))
+			s.Create()
+			if c.mode != "" {
+				s.Must("s1", "quorum", "set", c.mode)
+			}
+			s.Furnish()
+			leader := leaderOf(s)
+			owner := leader
+			if c.nodes > 1 {
+				owner = s.Other(leader)
+			}
+			s.Home(owner)
+			pid := vmProcess(s, owner)
+			withLongLeases(s, leader, func() {
+				s.Check(s.Lab.StopDaemon(t.Context(), leader, "clusterd"))
+				s.Pass(slowStart)
+				s.StartDaemon(leader, "clusterd")
 			})
-		}
+			checkSameProcess(s, owner, pid, "the upgrade of the leader")
+		})
 	}
+}
+
+// checkUpgrade runs the script that precedes the installation of a package on a node.
+func checkUpgrade(s *stage.Stage, node string) (out string, code int) {
+	script, err := filepath.Abs("../../packaging/check-upgrade")
+	s.Check(err)
+	return s.Sh(node, script+" upgrade 2>&1")
 }
 
 // upgradeByPackage upgrades a node as its package does: clusterd restarts, and noded replaces itself, so the node's VMs keep running.

@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,17 +14,14 @@ import (
 	"quorate/test/stage"
 )
 
-// TestRollingUpgrade upgrades a cluster from each release and from the previous commit to this one, node by node, while
-// a VM runs. In between, one network fails, and a VM that the newer version started migrates to the node with the older version and back.
+// TestRollingUpgrade upgrades a cluster from the previous release and from the previous commit, node by node, while a VM
+// runs. In between, one network fails, and a VM that the newer version started migrates to the node with the older version and back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		commit      string
 		leaderFirst bool
 	}{
-		"first release":                {commit: release.First},
-		"second release":               {commit: release.Second},
-		"third release":                {commit: release.Third},
 		"fourth release, leader last":  {commit: release.Fourth},
 		"fourth release, leader first": {commit: release.Fourth, leaderFirst: true},
 		"previous commit":              {commit: "HEAD~1"},
@@ -33,7 +29,7 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if c.commit != release.Fourth {
-				skip.Slow(t) // only adjacent releases must run together
+				skip.Slow(t)
 			}
 			roll(t, release.Resolve(t, c.commit), c.leaderFirst)
 		})
@@ -103,9 +99,6 @@ func cutOneNetwork(s *stage.Stage, owner string) {
 	checkSameProcess(s, owner, pid, "a cut of one network")
 }
 
-// reliableHandoverFormat is the first database format whose programs always hand the leadership over when they stop.
-const reliableHandoverFormat = 17
-
 // format is the database format as `cluster show` reports it.
 type format struct {
 	Format          uint32
@@ -126,13 +119,11 @@ func roll(t *testing.T, from string, leaderFirst bool) {
 		first = s.Other(first)
 	}
 	last := s.Other(first)
-	adjacent := !slices.Contains([]string{release.First, release.Second, release.Third}, from)
-	upgrade := s.Upgrade // this stops noded too, which suits a node without a VM
-	if adjacent {
-		upgrade = func(node string) { upgradeByPackage(s, node) }
+	if out, code := checkUpgrade(s, first); code != 0 {
+		t.Fatalf("the package refuses the upgrade with status %d: %s", code, out)
 	}
 	pid := vmProcess(s, "s1")
-	upgrade(first)
+	upgradeByPackage(s, first)
 	s.Healthy()
 	checkSameProcess(s, "s1", pid, "the upgrade of "+first)
 	s.Eventually(first+" reports its capabilities", func() error {
@@ -148,9 +139,7 @@ func roll(t *testing.T, from string, leaderFirst bool) {
 		}
 		s.Tell("the database stays at format %d: %v", f.Format, f.FormatWaits)
 	}
-	if adjacent {
-		cutOneNetwork(s, "s1")
-	}
+	cutOneNetwork(s, "s1")
 	s.Home(first)
 	s.Must(first, "vm", "stop", stage.Machine)
 	s.Must(first, "vm", "start", stage.Machine)
@@ -158,10 +147,7 @@ func roll(t *testing.T, from string, leaderFirst bool) {
 	boots := len(s.Console().Boots)
 	s.Home(last)
 	s.Home(first)
-	if formatOf(s, first).Format < reliableHandoverFormat {
-		s.AwaitLeader(first) // it relieves a leader of such a release
-	}
-	upgrade(last)
+	upgradeByPackage(s, last)
 	s.Healthy()
 	s.Eventually("both nodes report their capabilities", func() error {
 		if f := formatOf(s, "s1"); f.FormatReachable != cluster.Format || len(f.FormatWaits) > 0 {

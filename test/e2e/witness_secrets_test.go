@@ -41,19 +41,15 @@ func TestNoLUNHasASecret(t *testing.T) {
 		}
 		return nil
 	})
-	for _, node := range s.Lab.Nodes() {
-		s.Upgrade(node)
-	}
-	s.Eventually("the database is upgraded, and no LUN has the secret", func() error {
-		if out, code := s.Sh("s1", "clusterctl cluster upgrade"); code != 0 {
-			return errors.New(out)
-		}
+	s.Upgrade(s.Lab.Nodes()...)
+	s.Eventually("no LUN has the secret", func() error {
 		if luns := lunsWith(s, marker); len(luns) > 0 {
 			return fmt.Errorf("%v have it", luns)
 		}
 		return nil
 	})
 
+	s.Healthy()
 	s.Must("s1", "quorum", "set", "--witness", "Cluster Disk 4")
 	addSecret("new")
 	if luns := lunsWith(s, marker); len(luns) > 0 {

@@ -6,8 +6,11 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+
+	"quorate/cluster"
 )
 
 // fakeCluster stands for clusterctl and for the programs of systemd. It logs the changes of the sensitivity and the restarts.
@@ -91,5 +94,51 @@ func TestPackagesLengthenTheLeasesThatDependOnTheNode(t *testing.T) {
 				t.Errorf("%s, %s: the steps are %q (%v), want %q and the message %q:\n%s", script[0], name, got, err, c.want, c.says, out)
 			}
 		}
+	}
+}
+
+// fakeFormats stands for a clusterctl whose cluster has the given formats. Without them, its clusterd does not run.
+const fakeFormats = `#!/bin/sh
+[ -n "$FORMAT" ] || exit 1
+printf '{\n  "format": %s,\n  "format_reachable": %s,\n  "format_of_nodes": [\n    {\n      "format": 99\n    }\n  ]\n}\n' \
+	"$FORMAT" "$REACHABLE"
+`
+
+// TestPackagesRefuseARollingUpgradeFromAnOlderRelease runs the script that precedes an installation. test/e2e runs it against the releases.
+func TestPackagesRefuseARollingUpgradeFromAnOlderRelease(t *testing.T) {
+	dir := t.TempDir()
+	writeProgram(t, dir+"/bin/clusterctl", fakeFormats)
+	installScript(t, dir, "check-upgrade", "/check-upgrade")
+	previous, older := strconv.Itoa(cluster.PreviousFormat), strconv.Itoa(cluster.PreviousFormat-1)
+	for name, c := range map[string]struct{ arg, format, reachable, refusal string }{
+		"a stopped node":               {arg: "upgrade"},
+		"the previous release":         {arg: "upgrade", format: previous, reachable: previous},
+		"a node without a database":    {arg: "upgrade", format: "0", reachable: "0"},
+		"an older release":             {arg: "upgrade", format: older, reachable: older, refusal: "systemctl stop clusterd noded"},
+		"an older release, with rpm":   {arg: "2", format: older, reachable: older, refusal: "systemctl stop clusterd noded"},
+		"programs installed by hand":   {arg: "install", format: "8", reachable: "8", refusal: "clusterctl vm stop"},
+		"only the database is older":   {arg: "upgrade", format: older, reachable: previous, refusal: "`clusterctl cluster upgrade`"},
+		"dpkg undoes a failed upgrade": {arg: "abort-upgrade", format: older, reachable: older},
+	} {
+		cmd := exec.Command("sh", dir+"/check-upgrade", c.arg)
+		cmd.Env = []string{"PATH=" + dir + "/bin:/usr/bin:/bin", "FORMAT=" + c.format, "REACHABLE=" + c.reachable}
+		out, err := cmd.CombinedOutput()
+		if refused := c.refusal != ""; (err != nil) != refused || (len(out) > 0) != refused || !strings.Contains(string(out), c.refusal) {
+			t.Errorf("%s: the script ends with %v, want the refusal %q:\n%s", name, err, c.refusal, out)
+		}
+	}
+	if text, err := os.ReadFile("../../packaging/nfpm.yaml"); strings.Count(string(text), "preinstall: packaging/check-upgrade") != 2 {
+		t.Errorf("nfpm.yaml (%v) does not give the script to both packages", err)
+	}
+}
+
+func TestMakeInstallRefusesARollingUpgradeFromAnOlderRelease(t *testing.T) {
+	prefix, build := t.TempDir(), t.TempDir()
+	writeProgram(t, prefix+"/bin/clusterctl", fakeFormats)
+	cmd := exec.Command("../../packaging/install", build, "", prefix)
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "GO=false", "FORMAT=16", "REACHABLE=16"} // without a compiler, nothing can be installed
+	out, err := cmd.CombinedOutput()
+	if built, _ := os.ReadDir(build); err == nil || len(built) > 0 || !strings.Contains(string(out), "Nothing was installed") {
+		t.Errorf("the script ends with %v and has built %v, want a refusal before the build:\n%s", err, built, out)
 	}
 }

@@ -282,18 +282,35 @@ func (s *Stage) StartDaemon(node, daemon string) {
 	s.Check(s.Lab.StartDaemon(context.Background(), node, daemon))
 }
 
-// Upgrade stops a node's daemons cleanly and starts those of this version.
-func (s *Stage) Upgrade(node string) {
+// Upgrade stops the daemons of all the given nodes cleanly, and then starts those of this version.
+func (s *Stage) Upgrade(nodes ...string) {
 	s.t.Helper()
-	s.Tell("%s: is upgraded", node)
-	for _, d := range []string{"clusterd", "noded"} {
-		s.Check(s.Lab.StopDaemon(context.Background(), node, d))
+	s.StopDaemons(nodes...)
+	s.InstallAndStart(nodes...)
+}
+
+// StopDaemons stops both daemons of each node cleanly.
+func (s *Stage) StopDaemons(nodes ...string) {
+	s.t.Helper()
+	for _, node := range nodes {
+		s.Tell("%s: its daemons are stopped", node)
+		for _, d := range []string{"clusterd", "noded"} {
+			s.Check(s.Lab.StopDaemon(context.Background(), node, d))
+		}
 	}
-	s.Install(node)
-	for _, d := range []string{"noded", "clusterd"} {
-		s.Check(s.Lab.StartDaemon(context.Background(), node, d))
+}
+
+// InstallAndStart starts the daemons of this version on nodes whose daemons are stopped.
+func (s *Stage) InstallAndStart(nodes ...string) {
+	s.t.Helper()
+	for _, node := range nodes {
+		s.Tell("%s: is upgraded", node)
+		s.Install(node)
+		for _, d := range []string{"noded", "clusterd"} {
+			s.Check(s.Lab.StartDaemon(context.Background(), node, d))
+		}
+		s.Answers(node)
 	}
-	s.Answers(node)
 }
 
 // Install gives a node the programs of this version. Its running daemons stay as they are.

@@ -62,8 +62,8 @@ func (j *judging) addVM(e *message.Entry, name string, reason message.Text) {
 }
 
 func (j *judging) nodes() {
-	if !j.reports {
-		j.add(catalog.ChecksNeedUpgrade, "", message.Text{})
+	if cluster.AwaitsUpgrade(j.s) {
+		j.add(catalog.DatabaseAwaitsUpgrade, "", cluster.UpgradeWaitsFor(j.s))
 	}
 	for _, n := range sorted(j.s.Nodes) {
 		if n.Drain != nil && j.s.Cluster.Shutdown == nil { // a shutdown is a problem by itself

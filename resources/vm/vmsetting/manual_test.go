@@ -3,7 +3,6 @@ package vmsetting_test
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -28,20 +27,6 @@ func TestManualHasTheTable(t *testing.T) {
 		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | %s |\n", s.Key, flagText(s), meaning, valuesText(s), whenTexts[s.Applies])
 	}
 	checkTable(t, "howto/vm-settings.md", "| key | flag | meaning | values | applies |\n| --- | --- | --- | --- | --- |\n", rows.String())
-}
-
-func TestManualHasTheFormats(t *testing.T) {
-	keys := map[uint32][]string{}
-	for _, s := range vmsetting.Table {
-		if s.Since != 0 {
-			keys[s.Since] = append(keys[s.Since], "`"+s.Key+"`")
-		}
-	}
-	var rows strings.Builder
-	for _, format := range slices.Sorted(maps.Keys(keys)) {
-		fmt.Fprintf(&rows, "| %d | %s |\n", format, strings.Join(keys[format], ", "))
-	}
-	checkTable(t, "howto/upgrade.md", "| format | settings of VMs |\n| --- | --- |\n", rows.String())
 }
 
 // checkTable compares the rows below a header in a page of the manual, or rewrites them.
