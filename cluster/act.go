@@ -440,7 +440,7 @@ func localGroups(s *pb.State, h *Holdings, l Local) []*pb.Group {
 
 // configuration returns the settings that noded must have.
 func configuration(s *pb.State, me *pb.Node) Configure {
-	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LargeVolumes: FormatOf(s) >= LargeVolumeFormat, LeaseSlot: me.LeaseSlot}
+	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LargeVolumes: true, LeaseSlot: me.LeaseSlot}
 	if p, err := ProfileOf(s); err == nil {
 		c.Beat, c.Lease = p.LeaseBeat, p.Lease
 	}
@@ -547,7 +547,7 @@ func volumeActions(s *pb.State, l Local, v *pb.Volume) []Action {
 		out = append(out, Coordinate{Volume: v.Name, Epoch: v.Epoch, Evicted: evictedFrom(s, v), Supplant: unsettledSession(s, v)})
 	case v.Coordinator == l.Node && have.Coordinating && l.Lease:
 		out = append(out, evictions(s, v, have)...)
-		out = append(out, unmapActions(s, me, v, have.Unmap)...)
+		out = append(out, unmapActions(me, v, have.Unmap)...)
 	case v.Coordinator != l.Node && have.Coordinating:
 		out = append(out, Relinquish{Volume: v.Name, Epoch: v.Epoch})
 	}
@@ -658,7 +658,7 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	}
 	if mine && g.Saved == nil && g.Type != TypeRole &&
 		(g.Status.State == pb.GroupState_GROUP_STATE_ONLINE || g.Status.State == pb.GroupState_GROUP_STATE_PAUSED) {
-		if l.ShutDown[g.Name] && Has(s, MachineFormat) == nil {
+		if l.ShutDown[g.Name] {
 			return append(out, ReportShutdown{Group: g.Name, Epoch: g.Epoch})
 		}
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_FAILED, catalog.ProcessEnded.With())...)

@@ -5,9 +5,6 @@ import (
 	"quorate/internal/message"
 )
 
-// AttachFormat is the format from which a running VM can get disks of a restore point.
-const AttachFormat = 16
-
 // InterruptsAttachment names the operation that waits until a VM's attached disks are gone, or returns an empty text. The holder
 // of the claim watches it.
 func InterruptsAttachment(s *pb.State, name string) message.Text {

@@ -8,14 +8,6 @@ import (
 	"quorate/internal/catalog"
 )
 
-// VerificationFormat is the format from which restore points are compressed, schedules verify them, and there is a daily report.
-const VerificationFormat = 16
-
-// Compresses reports whether a target's new restore points are compressed. Nodes of an earlier format could not read them.
-func Compresses(s *pb.State, t *pb.BackupTarget) bool {
-	return FormatOf(s) >= VerificationFormat && !t.GetUncompressed()
-}
-
 // Verification is a restore point that a schedule wants verified.
 type Verification struct {
 	Machine, Target string

@@ -16,7 +16,7 @@ const replicaYieldsAfter = 10 * time.Second
 func replicaYields(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 	for _, g := range groups {
 		a := g.GetBackups().GetAttempt()
-		if a == nil || !IsReplicaTarget(a.Target) || a.Interrupted != "" || g.Owner != l.Node || FormatOf(s) < TaskFormat {
+		if a == nil || !IsReplicaTarget(a.Target) || a.Interrupted != "" || g.Owner != l.Node {
 			continue
 		}
 		ran := time.Duration(l.WallMS-BackupJobOf(g, a.Job).GetBegunMs()) * time.Millisecond

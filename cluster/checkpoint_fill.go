@@ -13,9 +13,6 @@ import (
 // own layer its owner fills meanwhile. The fill is stored with the checkpoints, so the VM's directory always says that its disks
 // are incomplete. When all is copied, a step of the checkpoint work ends the fill, and the usual merge leaves plain disks.
 
-// FillFormat is the format from which a VM can run before its disks are copied.
-const FillFormat = 16
-
 // AddWithCheckpointsFormat is the format from which the command that adds a VM also adopts its checkpoints, and so its fill.
 const AddWithCheckpointsFormat = 17
 

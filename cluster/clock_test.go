@@ -97,7 +97,7 @@ func TestFailuresInTheFutureUseUpNoLimit(t *testing.T) {
 
 func TestUserAddedInTheFutureDropsNoOtherUser(t *testing.T) {
 	d := newDB(t)
-	d.s.Cluster.Trust = FirstTrust(Format, []byte("ca"))
+	d.s.Cluster.Trust = FirstTrust([]byte("ca"))
 	d.must(user("anna", "1", pb.UserRole_USER_ROLE_ADMIN, ""))
 	d.must(user("oleg", "2", pb.UserRole_USER_ROLE_ADMIN, ""))
 	demote := user("oleg", "3", pb.UserRole_USER_ROLE_READER, "")

@@ -334,7 +334,7 @@ func (c *Controller) declareDown(in Input, n *pb.Node, reason message.Text) []*p
 func (c *Controller) downSilent(in Input, n *pb.Node, reason message.Text) []*pb.Command {
 	out := c.declareDown(in, n, reason)
 	for _, cmd := range out {
-		cmd.GetNodeDown().Silent = FormatOf(in.State) >= plannedFormat
+		cmd.GetNodeDown().Silent = true
 	}
 	return out
 }

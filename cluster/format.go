@@ -35,18 +35,11 @@ const PreviousFormat = 17
 // OutageFormat is the format from which all nodes hold their VMs without a lease, and know leases from the storage.
 const OutageFormat = 18
 
-// LargeVolumeFormat is the format from which all nodes read version 2 of the volume format, which volumes of
-// more than 16 TiB and files of more than 8 TiB need.
-const LargeVolumeFormat = 16
-
 // AddressFormat is the first database format that records the owner of a removed address.
 const AddressFormat = 15
 
 // LeaseFormat is the first database format in which the normal profile has the shorter lease.
 const LeaseFormat = 14
-
-// ProtectionFormat is the format from which all nodes know checkpoints and backups of VMs.
-const ProtectionFormat = 13
 
 // OldestFormat is the first format that was released. Every later build opens it.
 const OldestFormat = 8

@@ -14,9 +14,6 @@ import (
 	"quorate/resources"
 )
 
-// startFormat is the first database format in which Apply checks the capacity for a start.
-const startFormat = 17
-
 // StartWish says where a group should start. Without Node and Best, that is its owner if it fits there, and otherwise the best node.
 type StartWish struct {
 	Node uint64
@@ -71,28 +68,24 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 	if err != nil {
 		return stay, err
 	}
-	plan.Commands = startCommands(s, g, plan, wish.Size)
+	plan.Commands = startCommands(g, plan, wish.Size)
 	if plan.Node == g.Owner {
 		return plan, nil
 	}
 	refused, err := firstRefusal(s, plan.Commands, now)
 	if err != nil && refused == 0 && wish.Node == 0 { // the group cannot leave its owner now, for example during a storage move
 		if here, unfit := PlaceStart(s, sized, StartWish{Node: g.Owner, isLastResort: true}, now); unfit == nil {
-			here.Commands = startCommands(s, g, here, wish.Size)
+			here.Commands = startCommands(g, here, wish.Size)
 			return here, nil
 		}
 	}
 	return plan, err
 }
 
-func startCommands(s *pb.State, g *pb.Group, plan StartPlan, size *pb.MachineSize) (out []*pb.Command) {
-	move := &pb.GroupMove{Name: g.Name, To: plan.Node}
-	start := &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED, Size: size}
-	if FormatOf(s) >= startFormat {
-		reason := plan.CodedWhy.Or(plan.Why)
-		move.Reason, move.CodedReason = reason.String(), messagepb.Of(reason)
-		start.MustFit = plan.Overcommit == ""
-	}
+func startCommands(g *pb.Group, plan StartPlan, size *pb.MachineSize) (out []*pb.Command) {
+	reason := plan.CodedWhy.Or(plan.Why)
+	move := &pb.GroupMove{Name: g.Name, To: plan.Node, Reason: reason.String(), CodedReason: messagepb.Of(reason)}
+	start := &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED, Size: size, MustFit: plan.Overcommit == ""}
 	if plan.Node != g.Owner {
 		out = append(out, &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: move}})
 	}

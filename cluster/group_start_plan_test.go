@@ -43,7 +43,7 @@ func TestStartChoosesANodeWithCapacity(t *testing.T) {
 			memory: 2048, prepare: func(w *town) { w.State().Volumes["Volume1"].Maintenance = true }, refusal: "Volume1",
 		},
 	} {
-		for _, format := range []uint32{16, Format} {
+		for _, format := range []uint32{PreviousFormat, Format} {
 			w := crowdedTown(t, format, c.memory)
 			if c.prepare != nil {
 				c.prepare(w)

@@ -12,22 +12,8 @@ import (
 type Leadership struct {
 	Leads                 bool
 	Term, Applied, Commit uint64
-	// Since is when the voter became leader. LastQuorum is when a majority last acknowledged it. Quiet is how
-	// long before Since no voter would have voted, according to its timings. Silence is how long those that
-	// voted had heard from no leader, as they measured it. Untimed is true if one of them did not report that
-	// time.
+	// Since is when the voter became leader. LastQuorum is when a majority last acknowledged it.
 	Since, LastQuorum time.Time
-	Quiet, Silence    time.Duration
-	Untimed           bool
-}
-
-// QuietBefore returns Input.Quiet. p has the shortest timings that a voter may have used. Each
-// majority that followed a former leader has a voter in common with the one that elected this one.
-func (l Leadership) QuietBefore(p Profile) time.Duration {
-	if l.Untimed && !mutant.On("untimed vote ignored") {
-		return min(l.Silence, l.Quiet, p.Challenge)
-	}
-	return l.Silence
 }
 
 // MayDecide reports whether a leader may run the controller now: a majority followed it just now,

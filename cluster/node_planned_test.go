@@ -76,9 +76,8 @@ func TestUnplannedLossIsStillAnError(t *testing.T) {
 		format        uint32
 		prepare, lose func(*town)
 	}{
-		"the drain has not finished":    {Format, func(w *town) { w.drain(0) }, silent},
-		"a drained node has a fault":    {Format, (*town).drainForShutdown, func(w *town) { w.must(down(2, 1)) }},
-		"older nodes apply it this way": {15, (*town).drainForShutdown, silent},
+		"the drain has not finished": {Format, func(w *town) { w.drain(0) }, silent},
+		"a drained node has a fault": {Format, (*town).drainForShutdown, func(w *town) { w.must(down(2, 1)) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := townOfFormat(t, c.format)

@@ -30,9 +30,6 @@ func (l *Leases) NoteDiskFault(node uint64, fault string) { l.diskFaults[node] =
 
 // diskFaults returns the commands that record changes in the system disk faults that nodes have reported.
 func diskFaults(in Input) []*pb.Command {
-	if FormatOf(in.State) < plannedFormat {
-		return nil
-	}
 	var out []*pb.Command
 	for _, n := range SortedNodes(in.State) {
 		if h := in.Heard[n.Id]; !h.Renewed.IsZero() && h.DiskFault != n.DiskFault {

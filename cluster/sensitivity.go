@@ -8,7 +8,6 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/mutant"
 )
 
 // defaultSensitivity is the profile if the database names none.
@@ -98,9 +97,6 @@ func (d *Database) setSensitivity(c *pb.Command, name string) *pb.Result {
 // any change of timings, the longer lease applies until each node has reported that it no longer holds one.
 func (d *Database) shortenLeases() {
 	cl := d.s.Cluster
-	if mutant.On("lease shortened at once") {
-		return
-	}
 	for _, n := range d.s.Nodes {
 		if cl.Sensitivity == defaultSensitivity || slices.Contains(n.Profiles, defaultSensitivity) {
 			n.Profiles = slices.Sorted(slices.Values(append(n.Profiles, formerNormal)))

@@ -14,9 +14,6 @@ import (
 // TaskFormat is the format from which the database has tasks and claims.
 const TaskFormat = 16
 
-// AsideTaskFormat is the format from which verifications and uploads are tasks.
-const AsideTaskFormat = 17
-
 // maxEndedTasks is the number of tasks that are kept after their end.
 const maxEndedTasks = 500
 
@@ -264,9 +261,6 @@ func TaskWaits(s *pb.State, t *pb.Task) message.Text {
 
 // CheckTasks returns an error if the tasks of a database differ from the operations in the fields of its groups.
 func CheckTasks(s *pb.State) error {
-	if FormatOf(s) < TaskFormat {
-		return nil
-	}
 	for _, name := range namesWithTasks(s) {
 		all := slices.DeleteFunc(activitiesOf(s, s.Groups[name]), func(a activity) bool { return a.silent })
 		if i := slices.IndexFunc(all, func(a activity) bool { return a.task == nil }); i >= 0 {

@@ -13,7 +13,7 @@ var firstStamp = bytes.Repeat([]byte{1}, StampSize)
 
 func withLocalUser(t *testing.T) *db {
 	d := newDB(t)
-	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
+	d.State().Cluster.Trust = FirstTrust([]byte("ca"))
 	d.must(&pb.Command{Kind: &pb.Command_AccountAdd{AccountAdd: &pb.AccountAdd{ByRoot: true, Account: &pb.Account{
 		Name: "anna", Stamp: firstStamp, PasswordHash: "hash", Grants: []*pb.Grant{{Role: pb.UserRole_USER_ROLE_OPERATOR, Tag: "web"}},
 		SecondFactor: &pb.SecondFactor{Key: "key", RecoveryCodes: [][]byte{[]byte("one"), []byte("two")}},

@@ -20,7 +20,7 @@ func revoke(name string) *pb.Command {
 func TestRolesOfUsers(t *testing.T) {
 	d := newDB(t)
 	s := d.State()
-	s.Cluster.Trust = FirstTrust(Format, []byte("ca"))
+	s.Cluster.Trust = FirstTrust([]byte("ca"))
 	const reader, operator, admin = pb.UserRole_USER_ROLE_READER, pb.UserRole_USER_ROLE_OPERATOR, pb.UserRole_USER_ROLE_ADMIN
 	has := func(name, cert string, want pb.UserRole) {
 		t.Helper()
@@ -74,7 +74,7 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 	if role, err := RoleOfUser(s, "carl", []byte("9")); err != nil || role != pb.UserRole_USER_ROLE_ADMIN {
 		t.Errorf("RoleOfUser of an administrator from an older version = %v, %v, want USER_ROLE_ADMIN", role, err)
 	}
-	s.Cluster.Trust = FirstTrust(Format, []byte("ca"))
+	s.Cluster.Trust = FirstTrust([]byte("ca"))
 	s.Cluster.Format = MachineFormat - 1
 	d.refused(user("rita", "1", pb.UserRole_USER_ROLE_READER, ""), "cluster upgrade")
 }
@@ -82,7 +82,7 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 // TestRevokedUsersDoNotCountTowardsTheLimit checks that revoked users do not use up the limit on certificates.
 func TestRevokedUsersDoNotCountTowardsTheLimit(t *testing.T) {
 	d := newDB(t)
-	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
+	d.State().Cluster.Trust = FirstTrust([]byte("ca"))
 	for i := range maxAdministrators {
 		d.State().Cluster.Trust.Administrators = append(d.State().Cluster.Trust.Administrators,
 			&pb.Administrator{User: "bot", Certificate: []byte{1, byte(i), byte(i >> 8)}, UntilMs: 2000})
@@ -96,7 +96,7 @@ func TestRevokedUsersDoNotCountTowardsTheLimit(t *testing.T) {
 // actions.
 func TestEventsNameTheRequestingUser(t *testing.T) {
 	d := newDB(t)
-	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
+	d.State().Cluster.Trust = FirstTrust([]byte("ca"))
 	d.must(user("anna", "1", pb.UserRole_USER_ROLE_ADMIN, ""))
 	d.must(revoke("anna"))
 	events := d.State().Events

@@ -47,11 +47,8 @@ func TakesTheKey(s *pb.State, node uint64) bool {
 	return true
 }
 
-// FirstTrust returns the initial trust settings of a new cluster with a database of this format.
-func FirstTrust(format uint32, authority []byte) *pb.Trust {
-	if format < formatTrust {
-		return nil
-	}
+// FirstTrust returns the initial trust settings of a new cluster.
+func FirstTrust(authority []byte) *pb.Trust {
 	return &pb.Trust{Authorities: []*pb.Authority{{Id: 1, Certificate: authority, Shown: true}}, NextAuthority: 2}
 }
 

@@ -2,9 +2,6 @@ package cluster
 
 import (
 	"slices"
-
-	pb "quorate/cluster/clusterpb"
-	"quorate/internal/catalog"
 )
 
 // recentModelsFormat is the database format from which all nodes know recentModels.
@@ -20,12 +17,4 @@ var recentModels = []string{
 func modelKnownIn(format uint32, model string) bool {
 	return (format >= autoFormat || !slices.Contains(laterModels, model)) &&
 		(format >= recentModelsFormat || !slices.Contains(recentModels, model))
-}
-
-// CheckCPUModelFormat returns an error if a model cannot be the cluster's yet, because a node may run a version that does not know it.
-func CheckCPUModelFormat(s *pb.State, model string) error {
-	if FormatOf(s) < recentModelsFormat && slices.Contains(recentModels, model) {
-		return catalog.CPUModelNeedsFormat.Err(model, recentModelsFormat)
-	}
-	return nil
 }

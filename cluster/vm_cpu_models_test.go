@@ -16,9 +16,6 @@ func TestRecentCPUModelsWaitForTheirFormat(t *testing.T) {
 				facts := &pb.NodeFacts{Accelerator: "kvm", CpuVendor: vendor, CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: model}}}
 				s := &pb.State{Cluster: &pb.Cluster{CpuModel: migration.AutoModel, Format: format}, Nodes: map[uint64]*pb.Node{1: {Facts: facts}}}
 				chosen = chosen || CPUModelOf(s) == model
-				if err := CheckCPUModelFormat(s, model); (err == nil) != (format == recentModelsFormat) {
-					t.Errorf("CheckCPUModelFormat(%s) in format %d = %v, want success only in format %d", model, format, err, recentModelsFormat)
-				}
 			}
 			lacking := &pb.Node{Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: model, Missing: []string{"avx2"}}}}}
 			refused := cannotRun(&pb.Group{Status: &pb.GroupStatus{CpuModel: model}}, lacking, format) != ""

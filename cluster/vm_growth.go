@@ -11,9 +11,6 @@ import (
 	"quorate/resources"
 )
 
-// SizingFormat is the first database format in which running VMs get memory and vCPUs, and disks have limits or are on other volumes.
-const SizingFormat = 16
-
 // CheckGrowth returns an error if a running VM cannot have that much memory and that many vCPUs on its node: if the node lacks the
 // capacity, or if the cluster protects a reserve that the VM would use.
 func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error {

@@ -19,20 +19,9 @@ const CPUFromCluster = "cluster"
 // migration.AutoModel: nodes of earlier versions would take that for the name of a model.
 const autoFormat = 11
 
-// FirstCPUModel returns the setting of a new cluster with a database of this format.
-func FirstCPUModel(format uint32) string {
-	if format < autoFormat {
-		return ""
-	}
-	return migration.AutoModel
-}
-
 // IsAutoCPU reports whether VMs with the CPU model of the cluster get the features that
 // all nodes have at their start.
 func IsAutoCPU(s *pb.State) bool { return s.GetCluster().GetCpuModel() == migration.AutoModel }
-
-// MayBeAutoCPU reports whether the database allows that setting.
-func MayBeAutoCPU(s *pb.State) bool { return FormatOf(s) >= autoFormat }
 
 // CPUModelOf returns the CPU model of the cluster for VMs that start now.
 func CPUModelOf(s *pb.State) string {

@@ -8,6 +8,7 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/message"
+	"quorate/migration"
 )
 
 // TestClusterHasACPUModel checks the default CPU model and changing it.
@@ -41,7 +42,7 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 		}
 		return &pb.Node{Id: id, Name: name, Facts: f}
 	}
-	s := &pb.State{Cluster: &pb.Cluster{CpuModel: FirstCPUModel(11), Format: 11}, Nodes: map[uint64]*pb.Node{
+	s := &pb.State{Cluster: &pb.Cluster{CpuModel: migration.AutoModel, Format: 11}, Nodes: map[uint64]*pb.Node{
 		1: node(1, "s1", []string{"SandyBridge-IBRS", "IvyBridge-IBRS"}, "ssbd", "spec-ctrl"),
 	}}
 	const newer, older = "IvyBridge-IBRS,+spec-ctrl,+ssbd", "SandyBridge-IBRS,+spec-ctrl"
@@ -68,9 +69,6 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 	// Replicas of an earlier version apply the same commands, but check fewer CPU models.
 	if got := cannotRun(runs, s.Nodes[2], 10); got != "" {
 		t.Errorf("cannotRun in a database of format 10 = %q, want empty", got)
-	}
-	if FirstCPUModel(10) != "" || MayBeAutoCPU(&pb.State{Cluster: &pb.Cluster{Format: 10}}) || !MayBeAutoCPU(s) {
-		t.Error("the CPU model auto is allowed in format 10 or refused in format 11, want it allowed from format 11 on")
 	}
 }
 

@@ -12,20 +12,6 @@ import (
 	"quorate/internal/message"
 )
 
-// DevicesFormat is the first database format in which VMs can have a generation ID, a tablet and a setting for freezing,
-// and in which nodes report their machine types.
-const DevicesFormat = 16
-
-// SerialFormat is the first database format in which disks can have serial numbers, and in which the machine types of peers
-// are recorded.
-const SerialFormat = 17
-
-// VHDXFormat is the first database format in which disks have sector sizes, and in which a VM can run from the checkpoints of Hyper-V.
-const VHDXFormat = 17
-
-// LinkFormat is the first database format in which a NIC can be disconnected.
-const LinkFormat = 17
-
 // q35Prefix begins the names of the machine types that VMs get.
 const q35Prefix = "pc-q35-"
 

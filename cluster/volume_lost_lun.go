@@ -206,10 +206,6 @@ func reportUnreached(me *pb.Node, l Local, v *pb.Volume) []Action {
 	}}}}}
 }
 
-// StopsPartly returns an error if the database format does not allow a node to report that
-// it stopped except on some disks.
-func StopsPartly(s *pb.State) error { return Has(s, lostFormat) }
-
 // SaidStopped reports whether the database already records that a node stopped, except for writes to the
 // given disks that may still be in flight.
 func SaidStopped(s *pb.State, node uint64, unsettled []string) bool {

@@ -109,8 +109,6 @@ func TrashDue(entries []TrashEntry, keep time.Duration, missing int64) (expired,
 // an empty text. It keeps the top layer, which is of no use once the layer below it has changed.
 func RevertNotKept(s *pb.State, cp *pb.Checkpoints) message.Text {
 	switch base := CheckpointOf(cp, cp.GetCurrent()); {
-	case FormatOf(s) < TrashFormat:
-		return catalog.TrashNeedsUpgrade.With()
 	case TrashKeep(s) == 0:
 		return catalog.TrashIsOff.With()
 	case base == nil || base.Deleted || !base.Complete:

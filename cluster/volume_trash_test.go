@@ -55,8 +55,6 @@ func TestTrashRetention(t *testing.T) {
 			t.Errorf("the trash keeps for %v, and not a revert because %q; want %v and %q", got, why, keep, notKept)
 		}
 	}
-	d.State().Cluster.Format = TrashFormat - 1
-	expect(0, "the cluster has no trash before `clusterctl cluster upgrade`")
 	d.State().Cluster.Format = TrashFormat
 	expect(DefaultTrashKeep, "it is based on a deleted checkpoint")
 	d.refused(set(-1), "up to 3650 days")

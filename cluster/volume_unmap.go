@@ -8,8 +8,6 @@ import (
 )
 
 const (
-	// unmapFormat is the first database format in which a volume can return free space to the SAN.
-	unmapFormat = 16
 	// DefaultUnmapRate is in bytes per second, as are the limits of the rate.
 	DefaultUnmapRate = 256 << 20
 	minUnmapRate     = 1 << 20
@@ -70,11 +68,11 @@ func (d *Database) recordUnmapStatus(c *pb.Command, v *pb.Volume, st *pb.UnmapSt
 }
 
 // unmapActions keeps the coordinator on this node in line with the volume's settings, and reports its state.
-func unmapActions(s *pb.State, me *pb.Node, v *pb.Volume, have LocalUnmap) []Action {
+func unmapActions(me *pb.Node, v *pb.Volume, have LocalUnmap) []Action {
 	if have.Rate != v.UnmapRate || have.Fenceable != v.UnmapFenceable {
 		return []Action{SetUnmap{Volume: v.Name, Rate: v.UnmapRate, Fenceable: v.UnmapFenceable}}
 	}
-	if FormatOf(s) < unmapFormat || v.UnmapStatus == nil && have == (LocalUnmap{}) {
+	if v.UnmapStatus == nil && have == (LocalUnmap{}) {
 		return nil
 	}
 	st := &pb.UnmapStatus{SweptPercent: have.SweptPercent / sweptGrain * sweptGrain, Withheld: have.Withheld, Fault: have.Fault}

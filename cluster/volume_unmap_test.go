@@ -16,7 +16,7 @@ func TestCoordinatorFollowsTheUnmapSettings(t *testing.T) {
 	d := newDB(t)
 	actions := func(have LocalUnmap) []Action {
 		s := d.State()
-		return unmapActions(s, s.Nodes[2], s.Volumes["Volume1"], have)
+		return unmapActions(s.Nodes[2], s.Volumes["Volume1"], have)
 	}
 	if got := actions(LocalUnmap{}); len(got) > 0 {
 		t.Errorf("actions for a new volume = %v, want none", got)

@@ -15,9 +15,6 @@ import (
 
 // addHardwareInfo adds a VM's machine type and the devices that it lacks to out.
 func addHardwareInfo(s *pb.State, g *pb.Group, out *apipb.GroupInfo) {
-	if cluster.FormatOf(s) < cluster.DevicesFormat { // the commands that help do not work yet
-		return
-	}
 	now := g.Status.GetSize()
 	next := cmp.Or(g.Status.GetNext(), now)
 	out.MachineType, out.MissingDevices = next.GetMachineType(), next.GetMissingDevices()

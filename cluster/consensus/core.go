@@ -59,7 +59,7 @@ type CoreConfig struct {
 	// verify that it still holds its LUN.
 	Confirm func(context.Context) error
 	// Guard is the number of ticks after its start during which the voter refuses to vote for a candidate of
-	// an earlier version, because it may have just acknowledged a leader (see Status.Quiet).
+	// the first release, which would assume that the voter has not just acknowledged a leader.
 	Guard int
 	// Witness makes the voter transfer leadership to a node, preferably to Host.
 	Witness bool
@@ -106,15 +106,14 @@ type Core struct {
 	// maintenanceDue is set by each tick, and by each configuration change, since a new member may host the witness.
 	maintenanceDue bool
 
-	ticks       int    // since the start
-	led         int    // the tick at which a leader was last heard, or this voter last led
-	leader      uint64 // the last known leader; 0 if none since the start
-	sinceHup    int    // ticks since the last forced campaign
-	transferred uint64 // the term before an election by transfer
-	hosting     bool
-	contact     bool // a leader was heard, or this voter led, since Voter last checked
-	keep        bool
-	lostQuorum  bool // this voter's last leadership ended because no majority responded
+	ticks      int    // since the start
+	led        int    // the tick at which a leader was last heard, or this voter last led
+	leader     uint64 // the last known leader; 0 if none since the start
+	sinceHup   int    // ticks since the last forced campaign
+	hosting    bool
+	contact    bool // a leader was heard, or this voter led, since Voter last checked
+	keep       bool
+	lostQuorum bool // this voter's last leadership ended because no majority responded
 }
 
 // NewCore starts a voter from the state in its log.
@@ -125,7 +124,7 @@ func NewCore(cfg CoreConfig) (*Core, error) {
 	}
 	meta := cfg.State.Snapshot.GetMetadata()
 	c := &Core{
-		cfg: cfg, store: store, hard: cfg.State.Hard, conf: meta.GetConfState(), applied: meta.GetIndex(), transferred: noTerm,
+		cfg: cfg, store: store, hard: cfg.State.Hard, conf: meta.GetConfState(), applied: meta.GetIndex(),
 		durable: cfg.State.Hard.GetCommit(), lastChange: lastChange(cfg.State.Entries),
 	}
 	if c.hard.GetCommit() < c.applied {
@@ -143,8 +142,6 @@ func NewCore(cfg CoreConfig) (*Core, error) {
 	})
 	return c, err
 }
-
-const noTerm = 1<<64 - 1
 
 // Tick advances raft's logical clock by one tick.
 func (c *Core) Tick() {
@@ -272,8 +269,6 @@ func (c *Core) Step(m *raftpb.Message) error {
 		if slices.ContainsFunc(m.GetEntries(), isChange) {
 			return raft.ErrProposalDropped
 		}
-	case raftpb.MsgTimeoutNow:
-		c.transferred = m.GetTerm()
 	}
 	if err := c.rn.Step(m); err != nil {
 		return err
@@ -287,7 +282,6 @@ func (c *Core) Step(m *raftpb.Message) error {
 	if c.cfg.Witness && (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && c.ahead(m) {
 		// The candidate lacks entries that only the witness has.
 		if string(m.GetContext()) == campaignTransfer { // the others vote for the witness as they would have for the candidate
-			c.transferred = m.GetTerm()
 			return c.rn.Step(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), From: m.From, To: m.To, Term: m.Term})
 		}
 		return c.rn.Campaign()
@@ -297,13 +291,10 @@ func (c *Core) Step(m *raftpb.Message) error {
 
 // mayVote reports whether this voter may vote in an election that is not a leadership transfer. That requires
 // that no leader was heard for an election timeout, regardless of term changes, including before this voter
-// started. raft forgets the leader on each new term, but a new leader of an earlier version relies on that
-// timeout (Status.Quiet). A candidate that requests timed votes learns how recently the voter started, so the
+// started. raft forgets the leader on each new term, but a new leader of the first release relies on that
+// timeout. A candidate that requests timed votes learns how recently the voter started, so the
 // start guard does not apply to it.
 func (c *Core) mayVote(request *raftpb.Message) bool {
-	if mutant.On("vote right after the start") {
-		return true
-	}
 	guarded := c.ticks < c.cfg.Guard && string(request.GetContext()) != campaignTimed
 	return !guarded && (c.leader == raft.None || c.ticksWithoutLeader() >= electionTicks)
 }

@@ -69,8 +69,8 @@ func TestWitnessThatIsAheadTakesOver(t *testing.T) {
 			asked++
 		}
 	}
-	if asked != 2 || c.transferred != 4 {
-		t.Fatalf("the witness sent %d vote requests in term 5 after a transfer in term %d, want 2 and term 4", asked, c.transferred)
+	if asked != 2 {
+		t.Fatalf("the witness sent %d vote requests in term 5 after a transfer, want 2", asked)
 	}
 }
 

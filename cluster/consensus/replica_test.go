@@ -226,9 +226,6 @@ func TestLeaderLostAndBack(t *testing.T) {
 		g.kill(old)
 		rest := slices.DeleteFunc([]uint64{1, 2, 3}, func(id uint64) bool { return id == old })
 		next := g.leader(rest...)
-		if st := next.Status(); st.Quiet != time.Second {
-			t.Fatalf("Quiet of a leader elected after silence = %v, want 1s", st.Quiet)
-		}
 		if err := propose(next, 8, 5*time.Second); err != nil {
 			t.Fatal(err)
 		}
@@ -244,9 +241,7 @@ func TestLeaderLostAndBack(t *testing.T) {
 			to = rest[1]
 		}
 		next.Transfer(to)
-		if st := g.leader(to).Status(); st.Quiet != 0 {
-			t.Fatalf("Quiet of a leader elected by transfer = %v, want 0", st.Quiet)
-		}
+		g.leader(to)
 	})
 }
 

@@ -27,7 +27,6 @@ type silence struct {
 	// it received.
 	term       uint64
 	own, least time.Duration
-	untimed    bool
 }
 
 // measureSilence is called before each round of raft's work: after messages were taken in, and before
@@ -59,7 +58,6 @@ func (s *silence) begin(term uint64) {
 		s.term = term
 		s.own = 0
 		s.least = 1<<63 - 1
-		s.untimed = false
 	}
 }
 
@@ -86,14 +84,14 @@ func (v *Voter) noteVote(m *raftpb.Message) {
 	s := &v.silence
 	s.begin(m.GetTerm())
 	if len(m.GetContext()) != 8 {
-		s.untimed = true
+		s.least = 0 // a vote without a time proves no silence
 	} else if !mutant.On("own silence alone") {
 		s.least = min(s.least, time.Duration(binary.BigEndian.Uint64(m.GetContext()))*time.Millisecond)
 	}
 }
 
-// ofElection returns Status.Silence and Status.Untimed for a term in which this voter has won.
-func (s *silence) ofElection(term uint64) (least time.Duration, untimed bool) {
+// ofElection returns Status.Silence for a term in which this voter has won.
+func (s *silence) ofElection(term uint64) time.Duration {
 	s.begin(term)
-	return min(s.own, s.least), s.untimed
+	return min(s.own, s.least)
 }

@@ -38,15 +38,9 @@ type Status struct {
 	// LastQuorum is the last time at which a majority is known to have followed this leader: the start of the
 	// latest round that a majority acknowledged.
 	LastQuorum time.Time
-	// Quiet is how long before LeaderSince no former leader can have had contact with a majority: voters do
-	// not vote within an election timeout of a leader's heartbeat or of their own start. It is 0 after a
-	// leadership transfer.
-	Quiet time.Duration
-	// Silence is like Quiet, but measured: the shortest time for which any voter that elected this leader had
-	// heard no other leader. Untimed means that one of them runs an earlier version and reported no time, so
-	// that only Quiet is certain.
+	// Silence is how long before LeaderSince no former leader can have had contact with a majority: the shortest time for which any voter
+	// that elected this leader had heard no other leader. Each majority that followed a former leader includes one of these voters.
 	Silence  time.Duration
-	Untimed  bool
 	Voters   []uint64
 	Learners []uint64
 	// Outgoing lists the previous voters during joint consensus.
@@ -206,19 +200,15 @@ func (v *Voter) observe(at time.Time) (elected bool) {
 		ID: v.cfg.ID, Leader: st.Lead, Term: st.GetTerm(), Applied: v.applied, Commit: st.GetCommit(),
 		IsLeader: st.RaftState == raft.StateLeader, Voters: v.conf.GetVoters(),
 		Learners: v.conf.GetLearners(), Outgoing: v.conf.GetVotersOutgoing(), Changing: v.Changing(),
-		LeaderSince: old.LeaderSince, LastQuorum: old.LastQuorum, Quiet: old.Quiet, Silence: old.Silence, Untimed: old.Untimed,
+		LeaderSince: old.LeaderSince, LastQuorum: old.LastQuorum, Silence: old.Silence,
 	}
 	if next := v.conf.GetLearnersNext(); len(next) > 0 {
 		now.Learners = slices.Concat(now.Learners, next)
 	}
 	if elected = now.IsLeader && (!old.IsLeader || old.Term != now.Term); elected {
-		now.Silence, now.Untimed = v.silence.ofElection(now.Term)
+		now.Silence = v.silence.ofElection(now.Term)
 		now.LeaderSince = at
 		now.LastQuorum = time.Time{}
-		now.Quiet = 0
-		if v.transferred+1 != now.Term {
-			now.Quiet = electionTicks * v.follow
-		}
 		clear(v.rounds)
 	}
 	if now.IsLeader {

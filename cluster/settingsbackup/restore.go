@@ -204,9 +204,6 @@ func replicas(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Replicas)) {
 		if now.Replicas[name] == nil {
 			restore := &pb.ReplicaRestore{Replica: proto.CloneOf(saved.Replicas[name])}
-			if cluster.FormatOf(now) < cluster.IdentityFormat {
-				restore.Replica.RemovedUuid, restore.Replica.PeerScheduled = "", false
-			}
 			out = append(out, Step{"replica of " + name, &pb.Command{Kind: &pb.Command_ReplicaRestore{ReplicaRestore: restore}}})
 		}
 	}
@@ -220,11 +217,7 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
 			id := saved.Cluster.GetId()
-			if cluster.FormatOf(now) < cluster.IdentityFormat {
-				set.Target.Id = ""
-				set.Target.FormerClusters = nil
-				set.Target.Uncompressed = false
-			} else if id != now.Cluster.GetId() { // the schedules continue to expire the restore points of the lost cluster
+			if id != now.Cluster.GetId() { // the schedules continue to expire the restore points of the lost cluster
 				set.Target.FormerClusters = append(set.Target.FormerClusters, id, saved.Cluster.GetName())
 			}
 			if set.Target.Archive.GetSecretKey() == "" {
@@ -236,13 +229,10 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.BackupSchedules)) {
 		if now.BackupSchedules[name] == nil {
 			set := &pb.BackupScheduleSet{Schedule: proto.CloneOf(saved.BackupSchedules[name])}
-			if cluster.FormatOf(now) < cluster.IdentityFormat {
-				set.Schedule.Removed, set.Schedule.Verification = nil, nil
-			}
 			out = append(out, Step{"backup schedule " + name, &pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: set}}})
 		}
 	}
-	if saved.BackupReporting != nil && now.BackupReporting == nil && cluster.FormatOf(now) >= cluster.VerificationFormat {
+	if saved.BackupReporting != nil && now.BackupReporting == nil {
 		set := &pb.BackupReportingSet{Reporting: proto.CloneOf(saved.BackupReporting)}
 		out = append(out, Step{"daily report about backups", &pb.Command{Kind: &pb.Command_BackupReportingSet{BackupReportingSet: set}}})
 	}

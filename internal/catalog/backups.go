@@ -120,7 +120,6 @@ var (
 		"{target} has restore points of {vm}: add an empty directory as another target with the same --archive, and fetch there")
 	AttachTooLong = refusalOf("for", "attach-too-long",
 		"disks can be attached for at most 7 days: write the time as in --for 2h")
-	AttachImpossible    = phrase("attach-impossible", "disks cannot be attached: {cause}")
 	AttachTargetMissing = refusalOf("to", "attach-target-missing",
 		"there is no highly available VM {vm:q}: name a running one with --to")
 	AttachTargetOff = refusalOf("to", "attach-target-off",

@@ -49,8 +49,6 @@ var (
 		"the VM may be saved or running, because {name} cannot be read: {cause}. Copy it again, or add --discard-state")
 	LargeSectorsOnSATA = phrase("large-sectors-on-sata",
 		"{name} has logical sectors of 4096 bytes, which the bus sata lacks: use scsi or virtio")
-	LargeSectorsTooEarly = phrase("large-sectors-too-early",
-		"{name} has logical sectors of 4096 bytes: {cause}")
 	ImageHasLargeSectors = phrase("image-has-large-sectors",
 		"{cause}: {name} has logical sectors of {size} bytes, which only the import of an unpacked file keeps: use `{action}`",
 		"vm import {name:sh}")

@@ -34,7 +34,6 @@ var (
 	PointLacksDisk        = phrase("point-lacks-disk", "{cause}: the restore point has no disk {name:q}")
 	BandwidthNegative     = refusalOf("bandwidth", "bandwidth-negative",
 		"the bandwidth {bandwidth} is negative: give bytes per second, or 0 for no limit")
-	EarlyStartImpossible = phrase("early-start-impossible", "a VM cannot start before its disks are copied: {cause}")
 	DeletedOrRenamed     = phrase("deleted-or-renamed", "{vm} was deleted or renamed meanwhile")
 	RunsWithDamagedBlock = phrase("runs-with-damaged-block",
 		"{vm} runs, but {fault}. It pauses when it reads that block: copy its new data out, delete it, and use another restore point")

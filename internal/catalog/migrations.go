@@ -105,14 +105,12 @@ var (
 		"{source} does not respond, although the VM was copied completely to the target")
 	VMHasStopped             = phrase("vm-has-stopped", "the VM has stopped")
 	CancelledByAdministrator = phrase("cancelled-by-administrator", "cancelled: by the administrator")
-	TargetVersionTooOld      = phrase("target-version-too-old",
-		"the version of the target is too old to report its properties: upgrade it")
-	RuleKeepsTogether   = phrase("rule-keeps-together", "rule {rule} keeps them on the same node")
-	MovedHereLive       = phrase("moved-here-live", "moved here live")
-	StaysOnNode         = phrase("stays-on-node", "it stays on {node}")
-	ItsSourceIsDown     = phrase("its-source-is-down", "its source {node} is down")
-	CancelledWithReason = phrase("cancelled-with-reason", "cancelled: {reason}")
-	CopyNotRemovedYet   = phrase("copy-not-removed-yet",
+	RuleKeepsTogether        = phrase("rule-keeps-together", "rule {rule} keeps them on the same node")
+	MovedHereLive            = phrase("moved-here-live", "moved here live")
+	StaysOnNode              = phrase("stays-on-node", "it stays on {node}")
+	ItsSourceIsDown          = phrase("its-source-is-down", "its source {node} is down")
+	CancelledWithReason      = phrase("cancelled-with-reason", "cancelled: {reason}")
+	CopyNotRemovedYet        = phrase("copy-not-removed-yet",
 		"the copy of {vm} on {volume} is not removed yet: that waits for the volume")
 	OldFilesNotRemovedYet = phrase("old-files-not-removed-yet",
 		"the old files of {vm} on {volume} are not removed yet: that waits for the volume")

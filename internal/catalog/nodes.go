@@ -159,6 +159,7 @@ var (
 		"{cause}: it was removed again. The logs of its clusterd and noded have the reason. Solve the problem, and run the same "+
 			"command again")
 	VersionTooOld  = phrase("version-too-old", "its version {version} is too old for this cluster: upgrade it first")
+	MemberTooOld   = phrase("member-too-old", "the cluster has a version that is too old for this server: upgrade the cluster first")
 	NodeAddedNotUp = phrase("node-added-not-up",
 		"node {node} was added, but is not up: check that clusterd and noded run there, or remove it with `{action}`",
 		"node evict {node:sh}")

@@ -15,9 +15,6 @@ var (
 		"only an owner, or root on a node, can make an owner or change one: {user}")
 	WitnessExportNeedsRoot = phrase("witness-export-needs-root",
 		"only an owner, or root on a node, can have the nodes mount an export for the witness")
-	WitnessExportNeedsUpgrade = phrase("witness-export-needs-upgrade",
-		"older nodes cannot mount an export for the witness: upgrade all nodes, and run `{action}`",
-		"cluster upgrade")
 	OwnerOnlyLocal = refusalOf("role", "owner-only-local",
 		"only a local user with a password can be an owner, and only for the whole cluster")
 	ClaimCodeWrong = phrase("claim-code-wrong",

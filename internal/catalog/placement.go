@@ -109,9 +109,6 @@ var (
 	RecordingTooLong      = phrase("recording-too-long", "the recording is longer than {max_replayed}")
 	RecordingWithoutStart = phrase("recording-without-start",
 		"the first line does not describe the cluster: the beginning of the recording is missing")
-	CPUModelNeedsFormat = refusalOf("cpu", "cpu-model-needs-format",
-		"the CPU model {model} needs format {recent_models_format} of the database: upgrade all nodes, then run `{action}`",
-		"cluster upgrade")
 	CannotGrowOnNode = phrase("cannot-grow-on-node",
 		"{vm} cannot grow on {node}: {reason}. Migrate it or another VM first, or make the change while it is off (`{action}`)",
 		"placement show")

@@ -17,7 +17,6 @@ var (
 
 	RecordPositionInvalid = phrase("record-position-invalid", "{position:q} is not the position of an entry: begin the search again")
 	RecordNotLoaded       = phrase("record-not-loaded", "this node has not read its record yet: try again, or ask another node")
-	NodeWithoutRecord     = phrase("node-without-record", "its version has no record yet")
 	RecordDiskHangs       = phrase("record-disk-hangs", "the system disk does not respond")
 
 	NoSyslog             = phrase("no-syslog", "no syslog server is set: run `{action}`", "record syslog set SERVER")

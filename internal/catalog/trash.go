@@ -57,7 +57,6 @@ var (
 // Reasons and other parts of sentences about the trash.
 var (
 	Days                     = phrase("days", "{keep} days")
-	TrashNeedsUpgrade        = phrase("trash-needs-upgrade", "the cluster has no trash before `{action}`", "cluster upgrade")
 	TrashIsOff               = phrase("trash-is-off", "the trash is off")
 	BasedOnDeletedCheckpoint = phrase("based-on-deleted-checkpoint", "it is based on a deleted checkpoint")
 	TrashedVM                = phrase("trashed-vm", "the deleted VM {vm}")

@@ -200,11 +200,7 @@ var (
 			"/etc/nvme/hostid on one of them, and connect again")
 	DiskTooLarge = refusalOf("size", "disk-too-large",
 		"a disk of {bytes} bytes is too large for {volume}, whose disks can have at most {max_disk_size} bytes (62 TiB): use several disks")
-	LargeDiskNeedsFormat = refusalOf("size", "large-disk-needs-format",
-		"a disk of {bytes} bytes on {volume} has more than 8 TiB: {cause}")
-	LUNTooLarge            = phrase("lun-too-large", "{name}: {cause}: make the LUN smaller, and use several volumes")
-	LargeVolumeNeedsFormat = phrase("large-volume-needs-format",
-		"{name}: a volume of {bytes} bytes has more than 16 TiB: {cause}")
+	LUNTooLarge = phrase("lun-too-large", "{name}: {cause}: make the LUN smaller, and use several volumes")
 )
 
 // Reasons and other parts of sentences about disks and volumes.

@@ -236,9 +236,7 @@ func (a *Agent) unsettledDisks(volumes []string) (disks []string, err error) {
 			return
 		}
 		lun := catalog.WritesMayBeInProgress.With(message.ListOf(volumes, ", "))
-		if err = cluster.StopsPartly(s); err != nil {
-			err = catalog.WithCause.Err(lun, err)
-		} else if cluster.SaidStopped(s, a.ID.NodeID, disks) {
+		if cluster.SaidStopped(s, a.ID.NodeID, disks) {
 			err = &localdb.RefusedError{Result: &pb.Result{Message: lun.String(), CodedMessage: messagepb.Of(lun)}}
 		}
 	})

@@ -4,20 +4,15 @@ import (
 	"context"
 	"slices"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/message"
 	"quorate/node/localdb"
 	"quorate/resources/vm"
 )
 
-// DiskVolumes returns the volumes of the disks outside a VM's directory, for all these settings together. It returns none if the
-// format of the database does not record them.
+// DiskVolumes returns the volumes of the disks outside a VM's directory, for all these settings together.
 func (a *Agent) DiskVolumes(all ...vm.Settings) (names []string) {
 	a.DB.View(func(s *pb.State) {
-		if cluster.FormatOf(s) < cluster.SizingFormat {
-			return
-		}
 		for _, settings := range all {
 			for _, d := range settings.Disks {
 				if name := vm.VolumeOf(a.Server.Opt.StorageDir, d.Path); s.Volumes[name] != nil {

@@ -195,17 +195,10 @@ func ChosenModel(s *pb.State, name string, force bool) (string, error) {
 	nodes := cluster.Processors(s)
 	name = ModelNamed(name)
 	switch {
-	case name == migration.AutoModel && cluster.MayBeAutoCPU(s):
-		return name, nil
-	case name == migration.AutoModel: // older nodes do not know "auto", so use the current baseline
-		return migration.Baseline(nodes)
-	case name == migration.HostModel:
+	case name == migration.AutoModel, name == migration.HostModel:
 		return name, nil
 	case !slices.Contains(migration.Models(), name):
 		return "", ErrUnknownModel
-	}
-	if err := cluster.CheckCPUModelFormat(s, name); err != nil {
-		return "", err
 	}
 	if lacks := migration.Lacking(name, nodes); len(lacks) > 0 && !force {
 		return "", catalog.CPUModelUnsupported.Err(name, message.ListOf(lacks, "; "))

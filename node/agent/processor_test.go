@@ -27,16 +27,3 @@ func TestVMMigratesToNodesOfAnEarlierVersion(t *testing.T) {
 		}
 	}
 }
-
-func TestCloudInitDriveMovesToSCSIWithFormat16(t *testing.T) {
-	s := &Server{current: func() *Agent { return nil }}
-	s.cpu.known = &vm.Processor{}
-	a := &Agent{Server: s, Log: zap.NewNop(), DB: localdb.New()}
-	for format, want := range map[uint32]bool{15: false, 16: true} {
-		a.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: format} })
-		text, err := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", ISO: "cloud-init.iso"}).Encode()
-		if err != nil || strings.Contains(string(text), "scsi_drive: 1") != want {
-			t.Errorf("settings in format %d =\n%s, %v; want scsi_drive present = %v", format, text, err, want)
-		}
-	}
-}

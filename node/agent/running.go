@@ -41,7 +41,7 @@ func identityOf(s vm.Settings) *pb.MachineIdentity {
 func (a *Agent) ClaimIdentity(ctx context.Context, name string, s vm.Settings) error {
 	claim := &pb.GroupIdentify{Name: name, Identity: identityOf(s)}
 	a.DB.View(func(s *pb.State) {
-		if g := s.Groups[name]; g != nil && cluster.FormatOf(s) >= cluster.TrashFormat && !proto.Equal(g.Identity, claim.Identity) {
+		if g := s.Groups[name]; g != nil && !proto.Equal(g.Identity, claim.Identity) {
 			claim.Epoch = g.Epoch
 		}
 	})
@@ -86,7 +86,7 @@ func (a *Agent) auditMachines() {
 		var mine []*pb.Group
 		a.DB.View(func(s *pb.State) {
 			for _, g := range s.Groups {
-				if g.Type == cluster.TypeVM && g.Owner == a.ID.NodeID && cluster.FormatOf(s) >= cluster.TrashFormat {
+				if g.Type == cluster.TypeVM && g.Owner == a.ID.NodeID {
 					mine = append(mine, &pb.Group{Name: g.Name, Epoch: g.Epoch, Volume: g.Volume, Folder: g.Folder, LostFiles: slices.Clone(g.LostFiles)})
 				}
 			}

@@ -188,12 +188,10 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 	case err == nil:
 	case mc.Gone():
 		return catalog.VMProcessExited.Err()
-	case v.a.hasTasks() && (errors.Is(err, qmp.ErrClosed) || errors.Is(err, syscall.ECONNREFUSED)):
+	case errors.Is(err, qmp.ErrClosed) || errors.Is(err, syscall.ECONNREFUSED):
 		return catalog.VMProcessExited.Err() // the monitor closes just before Gone reports the exit
-	case v.a.hasTasks():
-		return causeOr(wanted, err) // the cleanup stops the mirror, after any concurrent backup has ended
 	default:
-		return errors.Join(causeOr(wanted, err), v.endMirror(ctx, mc, act.Move, ""))
+		return causeOr(wanted, err) // the cleanup stops the mirror, after any concurrent backup has ended
 	}
 	return v.switchOver(ctx, act, mc, to)
 }
@@ -226,9 +224,7 @@ func (v *storageMoves) awaitBackupEnd(ctx context.Context, name string) error {
 // allowBackups lets backups run concurrently with a move, which may take days. If the command is not
 // committed, backups wait.
 func (v *storageMoves) allowBackups(ctx context.Context, act cluster.MoveStorage) {
-	if v.a.hasTasks() {
-		_, _ = v.a.Propose(ctx, cluster.StorageShared(act.Group, act.Move))
-	}
+	_, _ = v.a.Propose(ctx, cluster.StorageShared(act.Group, act.Move))
 }
 
 // backsUpByFilter reports whether this node's QEMU can back up a disk that is being mirrored. Without the filter a backup is a job,
@@ -245,7 +241,7 @@ func (a *Agent) backsUpByFilter(ctx context.Context) bool {
 // further changes until the switch, and copies the settings. A concurrent backup is interrupted first.
 func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home Home) error {
 	hold.At(ctx, "storage-move", act.Group)
-	for v.a.hasTasks() {
+	for {
 		next := v.a.DB.Next()
 		_, err := v.a.Propose(ctx, cluster.StorageFinishing(act.Group, act.Move))
 		backedUp := true
@@ -264,12 +260,6 @@ func (v *storageMoves) finish(ctx context.Context, act cluster.MoveStorage, home
 		return err
 	}
 	return home.Settle()
-}
-
-// hasTasks reports whether the format of the database has tasks and claims.
-func (a *Agent) hasTasks() (has bool) {
-	a.DB.View(func(s *pb.State) { has = cluster.Has(s, cluster.TaskFormat) == nil })
-	return has
 }
 
 // causeOr returns the cause of ctx if ctx has ended, and err otherwise.
@@ -433,9 +423,6 @@ func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) erro
 	err = catalog.FilesRemainOnVolume.Err(act.Group, act.Volume)
 	if act.Reached {
 		err = v.remove(ctx, cluster.RemoveLeftover{Volume: act.Volume, Folder: act.Folder, Move: act.Move, File: cluster.UnusedDiskFile(mv)})
-	}
-	if err != nil && !v.a.hasTasks() {
-		return err
 	}
 	end := cluster.StorageEnded(act.Group, act.Move)
 	end.GetStorageMoveEnd().Left = err != nil

@@ -189,12 +189,6 @@ func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint
 	if fault != nil {
 		return nil, fault
 	}
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		text := catalog.TargetVersionTooOld.With()
-		return []migration.Finding{
-			{Severity: migration.Warning, What: "qemu", Text: text.String(), CodedText: text},
-		}, nil
-	}
 	if err != nil {
 		return nil, explainSilence(r.Name, err)
 	}

@@ -27,7 +27,7 @@ func (a *Agent) PublishTags(ctx context.Context, name string) {
 func (a *Agent) publishTags(ctx context.Context, name string, read func() (tags []string, ok bool)) {
 	k, known := &pb.GroupTags{Name: name}, false
 	a.DB.View(func(s *pb.State) {
-		k.Before, known = slices.Clone(s.Groups[name].GetTags()), s.Groups[name] != nil && cluster.FormatOf(s) >= cluster.TagFormat
+		k.Before, known = slices.Clone(s.Groups[name].GetTags()), s.Groups[name] != nil
 	})
 	tags, ok := read()
 	k.Tags = slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return cluster.CheckTags(tag) != nil })

@@ -120,7 +120,7 @@ func (a *Agent) deleteDue(volume string, entries []trash.Entry) (stay []trash.En
 	}
 	var expired, evicted int
 	a.DB.View(func(s *pb.State) {
-		if v := s.Volumes[volume]; v != nil && cluster.FormatOf(s) >= cluster.TrashFormat {
+		if v := s.Volumes[volume]; v != nil {
 			expired, evicted = cluster.TrashDue(forPolicy(entries, 0), cluster.TrashKeep(s), cluster.TrashReserve(v, size)-free)
 		}
 	})
@@ -205,8 +205,7 @@ func (a *Agent) watchTrash() {
 		tends := map[string]bool{} // for each responsive volume: whether this node manages its trash
 		a.DB.View(func(s *pb.State) {
 			for name, v := range s.Volumes {
-				if state := v.Status[a.ID.NodeID].GetState(); cluster.FormatOf(s) >= cluster.TrashFormat &&
-					(state == "direct" || state == "redirected") {
+				if state := v.Status[a.ID.NodeID].GetState(); state == "direct" || state == "redirected" {
 					tends[name] = cluster.TendsTrash(s, v, a.ID.NodeID)
 				}
 			}

@@ -8,7 +8,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/test/kit/wait"
@@ -56,15 +55,6 @@ func TestVerificationIsATask(t *testing.T) {
 		t.Error("a verification that was cancelled has succeeded")
 	}
 	r.awaitTask("verify", "cancelled")
-
-	r.setIntercept(nil)
-	r.state(func(s *pb.State) { s.Cluster.Format = cluster.AsideTaskFormat - 1 })
-	r.keepState()
-	before := r.m.DB.Clone().NextTask
-	r.must(nil, verify())
-	if r.m.DB.Clone().NextTask != before {
-		t.Error("a verification got a task in a database whose format has no such tasks")
-	}
 }
 
 func TestUploadIsATask(t *testing.T) {

@@ -114,7 +114,6 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 		_, err := r.change(t, c)
 		wantError(t, c.String(), err, code, part)
 	}
-	refused(addDisk(&apipb.VmDiskAdd{Size: 1 << 30}), connect.CodeFailedPrecondition, "clusterctl cluster upgrade")
 	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: cluster.Format} })
 	refused(&apipb.VmChangeRequest{}, connect.CodeInvalidArgument, "contains no change")
 	refused(addDisk(&apipb.VmDiskAdd{Size: 1 << 60}), connect.CodeInvalidArgument, "too large for Volume2")

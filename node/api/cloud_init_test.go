@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/resources/vm"
@@ -17,7 +18,7 @@ import (
 // UUID.
 func TestMachineWithCloudInit(t *testing.T) {
 	r := newMediaRig(t)
-	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: 12} })
+	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: cluster.PreviousFormat} })
 	if _, err := r.add(t, &apipb.MediumStart{Name: "install.iso", Volume: "Volume1"}, "a medium", true); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -46,15 +45,6 @@ func TestFolderOfHyperVKeepsItsLatestStateAndSectors(t *testing.T) {
 	}))
 	_, err := importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{private}})
 	wantError(t, "a directory of the node", err, connect.CodePermissionDenied, "media add")
-
-	r.state(func(s *pb.State) { s.Cluster.Format = cluster.VHDXFormat - 1 })
-	_, err = importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{in.dir}})
-	wantError(t, "large sectors with older nodes", err, connect.CodeFailedPrecondition, "cluster upgrade")
-	top := in.at("hyperv/sql_0A1B2C3D-0000-4000-8000-123456789ABC.avhdx")
-	res, err := importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{top}, MemoryMib: 64, Check: true})
-	if !strings.Contains(fmt.Sprint(res.GetLeft()), "physical sectors") {
-		t.Errorf("VmImport with older nodes = %v, %v, want a remark about the physical sectors", res, err)
-	}
 
 	r.state(func(s *pb.State) { s.Cluster.Format = cluster.Format })
 	if _, err := importVM(t, r.admin, &apipb.VmImportRequest{Files: []string{in.dir}}); err != nil {

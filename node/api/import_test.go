@@ -39,7 +39,7 @@ const testOVF = `<Envelope><References><File id="f" href="web%20disk.vmdk"/></Re
 func importRig(t *testing.T) (r *mediaRig, folder string, disk []byte) {
 	t.Helper()
 	r, folder = newMediaRig(t), t.TempDir()
-	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Name: "c", Format: cluster.MachineFormat} })
+	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Name: "c", Format: cluster.PreviousFormat} })
 	disk = append(make([]byte, 2<<20-4), "last"...)
 	write(t, filepath.Join(folder, "raw"), disk)
 	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", filepath.Join(folder, "raw"),
@@ -252,9 +252,6 @@ func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
 		_, err := importVM(t, r.root, c.q)
 		wantError(t, c.what, err, c.code, c.says)
 	}
-	r.state(func(s *pb.State) { s.Cluster.Format = cluster.MachineFormat - 1 })
-	_, err := importVM(t, r.root, &apipb.VmImportRequest{Files: []string{at("m.ovf")}})
-	wantError(t, "an older cluster", err, connect.CodeFailedPrecondition, "clusterctl cluster upgrade")
 }
 
 // TestCancelledImportLeavesNothing checks that an import leaves no files when the caller disconnects.

@@ -374,11 +374,18 @@ func TestDisconnectedCallerLeavesNothing(t *testing.T) {
 	there(0)
 }
 
+// acceptingCluster commits every command, and applies none.
+type acceptingCluster struct{ member.Replicator }
+
+func (acceptingCluster) Propose(context.Context, *pb.Command) (*pb.Result, error) {
+	return &pb.Result{}, nil
+}
+
 // TestLocalMediaDirectory checks that images go to the node's local media directory if one is configured.
 func TestLocalMediaDirectory(t *testing.T) {
 	r := newMediaRig(t)
 	own := t.TempDir()
-	r.m.Server.Opt.MediaDir = own + "/"
+	r.m.Server.Opt.MediaDir, r.m.Replicator = own+"/", acceptingCluster{}
 	one, err := r.add(t, &apipb.MediumStart{Name: "a.iso"}, "data", true)
 	if err != nil || one.Path != filepath.Join(own, "a.iso") {
 		t.Fatalf("MediaAdd = %v, %v; want a.iso in %s", one, err, own)

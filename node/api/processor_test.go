@@ -78,17 +78,11 @@ func TestAutoCPUModelIsReported(t *testing.T) {
 		!strings.Contains(text, "which gives them IvyBridge") {
 		t.Errorf("LacksOfMachines = %q, want it to name the VM own and the model IvyBridge", text)
 	}
-	for format, want := range map[uint32]string{10: "IvyBridge", 11: "auto"} {
-		s.Cluster.Format = format
-		if model, err := agent.ChosenModel(s, "auto", false); err != nil || model != want {
-			t.Errorf("ChosenModel(auto) in format %d = %s, %v, want %s", format, model, err, want)
-		}
-	}
 }
 
 func TestModelIsChosen(t *testing.T) {
 	s := cpuCluster()
-	for name, want := range map[string]string{"auto": "IvyBridge", "host": "host", "IvyBridge": "IvyBridge", "x86-64-v2": "x86-64-v2"} {
+	for name, want := range map[string]string{"auto": "auto", "host": "host", "IvyBridge": "IvyBridge", "x86-64-v2": "x86-64-v2"} {
 		if got, err := agent.ChosenModel(s, name, false); got != want || err != nil {
 			t.Errorf("ChosenModel(%q) = %q, %v; want %q", name, got, err, want)
 		}
@@ -101,11 +95,6 @@ func TestModelIsChosen(t *testing.T) {
 	}
 	if _, err := agent.ChosenModel(s, "Haswell,-avx2", true); !errors.Is(err, agent.ErrUnknownModel) {
 		t.Errorf("ChosenModel with feature flags = %v, want ErrUnknownModel", err)
-	}
-	s.Nodes[2].Facts = nil
-	if _, err := agent.ChosenModel(s, "auto", true); !errors.Is(err, migration.ErrNoBaseline) ||
-		!strings.Contains(err.Error(), "s2 did not report its models") {
-		t.Errorf("ChosenModel(auto) without facts of s2 = %v, want ErrNoBaseline that names s2", err)
 	}
 }
 

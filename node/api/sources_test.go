@@ -512,7 +512,7 @@ func TestReturningVMHoldsItsRestorePoint(t *testing.T) {
 		}
 	}
 	for way, leave := range map[string]func(*sourceRig) func() error{"trash": (*sourceRig).trashing, "vm add": removing} {
-		for _, format := range []uint32{cluster.FillFormat, cluster.Format} {
+		for _, format := range []uint32{cluster.PreviousFormat, cluster.Format} {
 			prepare := func(t *testing.T) (r *sourceRig, comeBack, removePoint func() error) {
 				r = newSourceRig(t)
 				r.state(func(s *pb.State) { s.Cluster.Format = format })

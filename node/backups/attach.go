@@ -83,9 +83,7 @@ func runningOn(r reading, name string) (owner uint64, err error) {
 	r.m.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
 		isPaused := g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_PAUSED
-		switch tooOld := cluster.Has(s, cluster.AttachFormat); {
-		case tooOld != nil:
-			err = rpcerr.Refused(catalog.AttachImpossible.Err(tooOld))
+		switch {
 		case g.GetType() != cluster.TypeVM:
 			err = rpcerr.NotFound(catalog.AttachTargetMissing.Err(name))
 		case isPaused && g.Status.Detail == cluster.PausedOnRequest:

@@ -140,7 +140,7 @@ func (r reading) tagsOfReplaced(ctx context.Context, p vm.FromPoint, to *apipb.B
 	}
 	r.m.DB.View(func(s *pb.State) {
 		tags = slices.Clone(s.Groups[to.Name].GetTags())
-		known = s.Groups[to.Name] != nil && cluster.FormatOf(s) >= cluster.TagFormat
+		known = s.Groups[to.Name] != nil
 	})
 	return tags, known
 }

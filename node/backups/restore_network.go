@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -29,10 +28,8 @@ func (r reading) connectAsAsked(p vm.FromPoint, req *apipb.BackupRestoreRequest,
 		return p, withRPCCode(err)
 	}
 	to.Isolated = true
-	var known bool // older nodes could not read a disconnected NIC, so it is left out
-	r.m.DB.View(func(s *pb.State) { known = cluster.FormatOf(s) >= cluster.LinkFormat })
 	p, err = p.WithSettings(func(s vm.Settings) (vm.Settings, error) {
-		if req.Disconnected && known {
+		if req.Disconnected {
 			return changes.Disconnect(s), nil
 		}
 		return changes.Isolate(s, network)

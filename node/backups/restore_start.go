@@ -26,7 +26,7 @@ func (r reading) checkStart(req *apipb.BackupRestoreRequest, to provision.Target
 	case to.Replaces && r.m.Agent.TrashKeep() == 0:
 		return rpcerr.Refused(catalog.EarlyReplaceNeedsTrash.Err(to.Name))
 	}
-	return fill.Check(r.m.DB, req.Start.Bandwidth)
+	return fill.CheckBandwidth(req.Start.Bandwidth)
 }
 
 // checkPlace refuses a node that does not exist, and a start of a VM that is too large.

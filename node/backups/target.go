@@ -45,7 +45,7 @@ func describeTarget(ctx context.Context, m *member.Member, t *pb.BackupTarget) *
 	defer cancel()
 	info := answer.BackupTarget(t)
 	info.Folder, info.User = targetsOf(m).Folder(t), t.SmbUser
-	m.DB.View(func(s *pb.State) { info.Compress = cluster.Compresses(s, t) })
+	info.Compress = !t.Uncompressed
 	st, err := open(ctx, m, t)
 	if err == nil {
 		info.Free, info.Size, err = st.Space(ctx)
@@ -212,7 +212,7 @@ func (h *Handlers) BackupTargetAdd(
 	t := &pb.BackupTarget{}
 	cmd := &pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: t}}}
 	t.Directory, err = locate(ctx, m, r.Msg.Directory)
-	if err := cmp.Or(m.DB.Allowed(cmd), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	t.Name = cmp.Or(r.Msg.Name, defaultName(t.Directory))
@@ -228,9 +228,6 @@ func (h *Handlers) BackupTargetAdd(
 	if smbshare.Is(t.Directory) && t.SmbUser == "" {
 		return nil, rpcerr.Invalid(catalog.ShareNeedsLogin.Err())
 	}
-	if err := m.DB.Allowed(cmd); err != nil { // an account needs a newer format than a target
-		return nil, err
-	}
 	st, err := open(ctx, m, t)
 	id, marked := "", false
 	if err == nil {
@@ -239,11 +236,7 @@ func (h *Handlers) BackupTargetAdd(
 	if err != nil {
 		return nil, rpcerr.Refused(catalog.DirectoryUnfitForTarget.Err(t.Directory, err))
 	}
-	m.DB.View(func(s *pb.State) {
-		if cluster.FormatOf(s) >= cluster.IdentityFormat {
-			t.Id = id
-		}
-	})
+	t.Id = id
 	unused := true
 	if err = reachFromOthers(ctx, m, reachRequest(t, id)); err != nil {
 		err = rpcerr.Refused(catalog.TargetNotShared.Err(t.Directory, m.ID.NodeName, err))

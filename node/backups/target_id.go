@@ -62,7 +62,7 @@ func IdentifyTargets(ctx context.Context, m *member.Member, leads func() bool) {
 
 func canIdentify(m *member.Member) (can bool) {
 	m.DB.View(func(s *pb.State) {
-		can = cluster.FormatOf(s) >= cluster.IdentityFormat
+		can = true
 		for _, n := range s.Nodes {
 			can = can && cluster.Responds(n)
 		}

@@ -83,18 +83,13 @@ func ID(ctx context.Context) uint64 {
 // Run claims begin.Machine for begin.Operation, calls do, and releases the claim. The context of do ends if the task is cancelled.
 // If ctx already holds a claim on that VM, do runs under it.
 //
-// A database without cluster.TaskFormat has no claims. There, Run only refuses an operation that conflicts at this moment.
+// A holder without a Cluster only refuses an operation that conflicts at this moment.
 func (h *Holder) Run(ctx context.Context, begin *pb.TaskBegin, do func(context.Context) error) error {
 	if c := claimOf(ctx); c != nil && (c.begin.Machine == begin.Machine || c.begin.NewName == begin.Machine) {
 		return do(ctx)
 	}
 	do = afterCheck(begin.Machine, do)
-	hasClaims := false
-	h.DB.View(func(s *pb.State) {
-		hasClaims = h.Cluster != nil && cluster.Has(s, cluster.TaskFormat) == nil
-		begin.Node, begin.NodeEpoch = h.Node, s.Nodes[h.Node].GetEpoch()
-	})
-	if !hasClaims {
+	if h.Cluster == nil {
 		if err := h.Refusal(ctx, begin.Operation, begin.Machine); err != nil {
 			return err
 		}
@@ -103,21 +98,16 @@ func (h *Holder) Run(ctx context.Context, begin *pb.TaskBegin, do func(context.C
 	return h.runClaimed(ctx, begin, do)
 }
 
-// RunAside is Run for an operation that touches no VM, such as a verification. In a database without cluster.AsideTaskFormat it
-// only calls do.
+// RunAside is Run for an operation that touches no VM, such as a verification. A holder without a Cluster only calls do.
 func (h *Holder) RunAside(ctx context.Context, begin *pb.TaskBegin, do func(context.Context) error) error {
-	hasTasks := false
-	h.DB.View(func(s *pb.State) {
-		hasTasks = h.Cluster != nil && cluster.Has(s, cluster.AsideTaskFormat) == nil
-		begin.Node, begin.NodeEpoch = h.Node, s.Nodes[h.Node].GetEpoch()
-	})
-	if !hasTasks {
+	if h.Cluster == nil {
 		return do(ctx)
 	}
 	return h.runClaimed(ctx, begin, do)
 }
 
 func (h *Holder) runClaimed(ctx context.Context, begin *pb.TaskBegin, do func(context.Context) error) error {
+	h.DB.View(func(s *pb.State) { begin.Node, begin.NodeEpoch = h.Node, s.Nodes[h.Node].GetEpoch() })
 	c := h.register(begin)
 	var unreported *pb.TaskEnd
 	defer func() { h.unregister(c, unreported) }()

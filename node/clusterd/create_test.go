@@ -12,6 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/trust"
 	"quorate/node/link/peer"
 	"quorate/node/member"
 	"quorate/node/servers"
@@ -72,9 +73,11 @@ func TestNodeThatNeverComesUpIsRemoved(t *testing.T) {
 	if err := m.admin.WaitLeader(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	csr, _, err := trust.NewRequest()
+	must(t, err)
 	s2 := &member.Enrollee{
 		Node:  &peer.Node{NodeServiceClient: joining{}, Name: "s2"},
-		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format},
+		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format, SigningRequest: csr},
 	}
 	if err := servers.AdmitNode(t.Context(), m.admin, s2, time.Millisecond); err == nil || !strings.Contains(err.Error(), "removed again") {
 		t.Errorf("AdmitOne = %v, want an error that contains \"removed again\"", err)

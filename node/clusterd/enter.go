@@ -6,7 +6,6 @@ import (
 	"time"
 	"uuid"
 
-	"connectrpc.com/connect"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"quorate/cluster"
@@ -14,6 +13,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/trust"
 	"quorate/host/files/durable"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
+	"quorate/migration"
 )
 
 // Found makes this node the first and only member of a new cluster with the given database format.
@@ -38,7 +40,7 @@ func (n *Node) Found(ctx context.Context, name string, format uint32) error {
 	db := cluster.Found(
 		&pb.Cluster{
 			Id: id, Name: name, Sensitivity: n.opt.Profile, CreatedMs: time.Now().UnixMilli(), Format: format,
-			CpuModel: cluster.FirstCPUModel(format), Trust: cluster.FirstTrust(format, authority.Certificate()),
+			CpuModel: migration.AutoModel, Trust: cluster.FirstTrust(authority.Certificate()),
 		},
 		&pb.Node{
 			Id: 1, Name: n.opt.Name, Addresses: addrs, ApiPort: uint64(port), KeeperPort: uint64(n.opt.KeeperPort),
@@ -94,14 +96,8 @@ func (n *Node) enterCluster(ctx context.Context, b trust.Bundle, clusterID strin
 // Join joins the cluster with the identity that an existing member assigned in the request.
 func (n *Node) Join(ctx context.Context, r *apipb.JoinRequest) error {
 	b := trust.Bundle{NodeCert: r.NodeCert, CACert: r.CaCert, CAKey: r.CaKey}
-	if len(b.NodeCert) == 0 { // the member runs an older version, which hands out the CA key
-		a, err := trust.ParseAuthority(r.CaCert, r.CaKey)
-		if err == nil {
-			b, err = n.issueOwnBundle(a, r.ClusterId, r.NodeId)
-		}
-		if err != nil {
-			return connect.NewError(connect.CodeInvalidArgument, err)
-		}
+	if len(b.NodeCert) == 0 { // a member of the first release, which hands out the CA key instead
+		return rpcerr.Refused(catalog.MemberTooOld.Err())
 	}
 	b.GossipKey = r.GossipKey
 	if err := saveIncarnation(n.opt.IncarnationPath(), r.Incarnation); err != nil {

@@ -30,7 +30,6 @@ const leaderInterval = 50 * time.Millisecond
 func (m *part) runLeader() {
 	var c *cluster.Controller
 	var term uint64
-	var quiet time.Duration
 	var awaitedUpgrade time.Time // when the database last awaited its upgrade
 	var witness cluster.WitnessWatch
 	var wg sync.WaitGroup
@@ -61,13 +60,10 @@ func (m *part) runLeader() {
 			}
 			if c == nil || term != st.Term {
 				c, term = cluster.NewController(m.defaultProfile), st.Term
-				// Use the silence reported by the voters that elected this node; later reports do not apply
-				// to the election.
-				quiet = leadership(st).QuietBefore(m.timings().Short)
 				m.log.Info("this node is now the leader", zap.Uint64("term", term))
 			}
 			st.Changing = st.Changing || changing
-			if again := m.runController(c, st, quiet, busy, &wg); again > 0 {
+			if again := m.runController(c, st, busy, &wg); again > 0 {
 				due = time.After(again)
 			}
 			m.reportUnhostedWitness(&witness, busy, &wg)
@@ -123,9 +119,7 @@ func (m *part) LeaderNode() uint64 {
 }
 
 // runController runs the controller once, and returns Decisions.Again.
-func (m *part) runController(
-	c *cluster.Controller, st consensus.Status, quiet time.Duration, busy *agent.Lanes, wg *sync.WaitGroup,
-) time.Duration {
+func (m *part) runController(c *cluster.Controller, st consensus.Status, busy *agent.Lanes, wg *sync.WaitGroup) time.Duration {
 	var d cluster.Decisions
 	gossip, load := m.gossipStates(), m.load.snapshot()
 	m.db.Read(func(db *cluster.Database) {
@@ -136,7 +130,7 @@ func (m *part) runController(
 		d = c.Step(cluster.Input{
 			Now: time.Now(), WallMS: time.Now().UnixMilli(), Self: m.id.NodeID, State: s, Holdings: db.Holdings(), Term: st.Term,
 			LeaderSince: st.LeaderSince, Leader: st.ID,
-			Quiet: quiet, Heard: m.leases.heard(st.Term, slices.Collect(maps.Keys(s.Nodes))),
+			Quiet: st.Silence, Heard: m.leases.heard(st.Term, slices.Collect(maps.Keys(s.Nodes))),
 			Gossip: gossipByNode(s, gossip), Conf: quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing},
 			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load, Zones: zone.Named, Survey: m.agent.LatestSurvey(),
 		})

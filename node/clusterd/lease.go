@@ -35,8 +35,7 @@ func newLeases(m *part) *leases {
 // leadership converts a replica's status to a cluster.Leadership.
 func leadership(st consensus.Status) cluster.Leadership {
 	return cluster.Leadership{
-		Leads: st.IsLeader, Term: st.Term, Applied: st.Applied, Commit: st.Commit, Since: st.LeaderSince,
-		LastQuorum: st.LastQuorum, Quiet: st.Quiet, Silence: st.Silence, Untimed: st.Untimed,
+		Leads: st.IsLeader, Term: st.Term, Applied: st.Applied, Commit: st.Commit, Since: st.LeaderSince, LastQuorum: st.LastQuorum,
 	}
 }
 

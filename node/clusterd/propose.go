@@ -38,13 +38,8 @@ func (m *part) ProposeAgain(ctx context.Context, cmd *pb.Command) (*pb.Result, e
 		cmd.AtMs = time.Now().UnixMilli()
 	}
 	cmd.By = m.id.NodeID
-	m.db.View(func(s *pb.State) {
-		if cluster.Has(s, cluster.MachineFormat) == nil {
-			cmd.AskedBy = access.CallerOf(ctx).AskedBy(m.id.NodeName)
-		}
-		cmd.Claim = claim.ID(ctx)
-		cmd = cluster.FitFormat(s, cmd)
-	})
+	cmd.AskedBy, cmd.Claim = access.CallerOf(ctx).AskedBy(m.id.NodeName), claim.ID(ctx)
+	m.db.View(func(s *pb.State) { cmd = cluster.FitFormat(s, cmd) })
 	if err := m.db.Allowed(cmd); err != nil {
 		return nil, err
 	}

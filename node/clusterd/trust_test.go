@@ -58,7 +58,7 @@ func signingNode(t testing.TB) (*part, *trust.Authority) {
 	m.admin = member.New(&agent.Agent{ID: id, DB: m.db, Log: m.log})
 	m.admin.Cluster = m
 	m.admin.Keys = keys.NewFollower(m.admin, func() bool { return false })
-	db := cluster.Found(&pb.Cluster{Id: "c1", Format: cluster.Format, Trust: cluster.FirstTrust(cluster.Format, a.Certificate())},
+	db := cluster.Found(&pb.Cluster{Id: "c1", Format: cluster.Format, Trust: cluster.FirstTrust(a.Certificate())},
 		&pb.Node{Id: 1, Name: "s1"})
 	snap, err := db.Snapshot()
 	if err != nil {

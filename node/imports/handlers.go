@@ -32,5 +32,5 @@ func New(joined handler.Membership, beginCopy vmimport.Meter) *Handlers {
 
 // Estates returns the handlers for the import of many VMs.
 func (h *Handlers) Estates() estate.Handlers {
-	return estate.Handlers{Member: h.member.WithTasks, Readings: &h.readings}
+	return estate.Handlers{Member: h.member.AfterBarrier, Readings: &h.readings}
 }

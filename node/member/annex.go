@@ -8,7 +8,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/host/files/trash"
 	"quorate/internal/catalog"
@@ -27,9 +26,7 @@ func (m *Member) CheckDiskVolume(volume string) (err error) {
 			return
 		}
 		v := s.Volumes[volume]
-		if err = cluster.Has(s, cluster.SizingFormat); err != nil {
-			err = rpcerr.Refused(err)
-		} else if v.Maintenance || v.Removing {
+		if v.Maintenance || v.Removing {
 			err = rpcerr.Refused(catalog.VolumeClosed.Err(volume))
 		} else {
 			err = agent.NotDirect(volume, v.Status[m.ID.NodeID].GetState())

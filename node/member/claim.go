@@ -6,7 +6,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
@@ -14,20 +13,13 @@ import (
 
 // Claim gives this node the exclusive right to prepare a disk, and must precede the first write. The command
 // that assigns the disk's role names the claim. Call end afterwards; it releases the claim if the disk was
-// not used. If the database format has no claims yet, id is 0.
+// not used.
 func (m *Member) Claim(ctx context.Context, d *pb.Disk, purpose string) (id uint64, end func(used bool), err error) {
 	if !m.claiming.Begin(d.Id) {
 		return 0, nil, rpcerr.Refused(catalog.PreparingDisk.Err(d.Name))
 	}
 	id = rand.Uint64() | 1
 	cmd := &pb.DiskClaim{Disk: d.Id, Claim: &pb.Claim{Id: id, Node: m.ID.NodeID, Purpose: purpose}}
-	var early error
-	m.DB.View(func(s *pb.State) {
-		early = cluster.Allowed(s, &pb.Command{Kind: &pb.Command_DiskClaim{DiskClaim: cmd}})
-	})
-	if early != nil {
-		return 0, func(bool) { m.claiming.End(d.Id) }, nil
-	}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_DiskClaim{DiskClaim: cmd}}); err != nil {
 		m.claiming.End(d.Id)
 		return 0, nil, err

@@ -40,8 +40,7 @@ func (m *Member) CheckDirectory(dir string) error {
 	}
 	isNew := false
 	m.DB.View(func(s *pb.State) {
-		isNew = cluster.FormatOf(s) >= cluster.IdentityFormat &&
-			!slices.ContainsFunc(s.Directories, func(k *pb.KnownDirectory) bool { return proto.Equal(k, seen) })
+		isNew = !slices.ContainsFunc(s.Directories, func(k *pb.KnownDirectory) bool { return proto.Equal(k, seen) })
 	})
 	if isNew {
 		ctx, cancel := context.WithTimeout(m.Ctx, directoryRecordTimeout)

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/csv/volume"
 	"quorate/internal/catalog"
@@ -14,29 +13,20 @@ const maxDiskSize = 62 << 40
 
 // CheckDiskSize refuses a disk that is too large for its volume, which may be nil. A directory volume has the
 // limits of its own file system, which are not known here.
-func CheckDiskSize(s *pb.State, v *pb.Volume, size int64) error {
-	if v == nil || v.Directory != "" || size <= volume.MaxFileSize {
-		return nil
-	}
-	if size > maxDiskSize {
+func CheckDiskSize(v *pb.Volume, size int64) error {
+	if v != nil && v.Directory == "" && size > maxDiskSize {
 		return rpcerr.Invalid(catalog.DiskTooLarge.Err(size, v.Name, int64(maxDiskSize)))
-	}
-	if err := cluster.Has(s, cluster.LargeVolumeFormat); err != nil {
-		return rpcerr.Refused(catalog.LargeDiskNeedsFormat.Err(size, v.Name, err))
 	}
 	return nil
 }
 
 // CheckVolumeSize refuses a volume that would fill a LUN of size bytes. name is that of the disk or volume.
-func CheckVolumeSize(s *pb.State, name string, size int64) error {
+func CheckVolumeSize(name string, size int64) error {
 	if !volume.NeedsLarge(size) {
 		return nil
 	}
 	if err := volume.CheckSize(size); err != nil {
 		return rpcerr.Refused(catalog.LUNTooLarge.Err(name, err))
-	}
-	if err := cluster.Has(s, cluster.LargeVolumeFormat); err != nil {
-		return rpcerr.Refused(catalog.LargeVolumeNeedsFormat.Err(name, size, err))
 	}
 	return nil
 }
@@ -44,7 +34,7 @@ func CheckVolumeSize(s *pb.State, name string, size int64) error {
 // DiskSizeCheck returns CheckDiskSize for the volume with this name, and the database as it is at each call.
 func (m *Member) DiskSizeCheck(volume string) func(size int64) error {
 	return func(size int64) (err error) {
-		m.DB.View(func(s *pb.State) { err = CheckDiskSize(s, s.Volumes[volume], size) })
+		m.DB.View(func(s *pb.State) { err = CheckDiskSize(s.Volumes[volume], size) })
 		return err
 	}
 }

@@ -106,13 +106,11 @@ func (m *Member) proposeInOrder(ctx context.Context, commands []*pb.Command) err
 	return nil
 }
 
-// sizeForStart returns the size in a VM's settings, or nil if it is not known or the database cannot record it.
+// sizeForStart returns the size in a VM's settings, or nil if it is not known.
 func (m *Member) sizeForStart(ctx context.Context, name string) *pb.MachineSize {
-	sized := false
-	m.DB.View(func(s *pb.State) {
-		sized = s.Groups[name].GetType() == cluster.TypeVM && cluster.Has(s, cluster.SizeFormat) == nil
-	})
-	if !sized {
+	isVM := false
+	m.DB.View(func(s *pb.State) { isVM = s.Groups[name].GetType() == cluster.TypeVM })
+	if !isVM {
 		return nil
 	}
 	return m.Agent.SizeNow(ctx, name)

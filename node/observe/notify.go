@@ -142,9 +142,7 @@ func (h *Handlers) NotifyTest(
 
 // recordTest commits the outcome of a test. It has failed if any node could not send, because that node may be the next leader.
 func recordTest(ctx context.Context, m *member.Member, t *pb.NotifyTarget, results []*apipb.SentTest) error {
-	var format uint32
-	m.DB.View(func(s *pb.State) { format = cluster.FormatOf(s) })
-	if format < cluster.IncidentFormat || len(results) == 0 {
+	if len(results) == 0 {
 		return nil
 	}
 	tried := &pb.NotifyTried{Name: t.Name, Id: t.Id, Test: true}

@@ -127,11 +127,7 @@ func onEachNode[T any](ctx context.Context, m *member.Member, selected func(*pb.
 			return value, err
 		}
 		defer client.CloseIdleConnections()
-		value, err = remote(apipbconnect.NewRecordServiceClient(client, url))
-		if connect.CodeOf(err) == connect.CodeUnimplemented {
-			err = catalog.NodeWithoutRecord.Err()
-		}
-		return value, err
+		return remote(apipbconnect.NewRecordServiceClient(client, url))
 	}
 	var all sync.WaitGroup
 	for _, result := range results {

@@ -3,7 +3,6 @@ package provision
 import (
 	"context"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
@@ -62,19 +61,10 @@ func (p *procedure) join(ctx context.Context) {
 	}
 	checkpoints := p.checkpointsIn(ctx, p.target.Folder)
 	if !known {
-		var withAdd *pb.Checkpoints // in one command, so that no crash leaves the VM without its hold
-		p.node.View(func(s *pb.State) {
-			if cluster.FormatOf(s) >= cluster.AddWithCheckpointsFormat {
-				withAdd = checkpoints
-			}
-		})
-		if p.result.NotAdded = p.node.Add(ctx, p.Name, p.Volume, withAdd); p.result.NotAdded != nil {
-			return
-		}
-		if withAdd != nil {
-			p.adopted = true
-			return
-		}
+		// One command has both, so that no crash leaves the VM without its hold.
+		p.result.NotAdded = p.node.Add(ctx, p.Name, p.Volume, checkpoints)
+		p.adopted = p.result.NotAdded == nil && checkpoints != nil
+		return
 	}
 	if checkpoints == nil {
 		return

@@ -26,7 +26,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/message"
 	"quorate/internal/mutant"
@@ -128,7 +127,7 @@ func Run(ctx context.Context, n Node, r Request, source Source) (Result, error) 
 		return Result{}, err
 	}
 	err := n.Claim(ctx, r.Task, func(ctx context.Context) error {
-		p.node.View(func(s *pb.State) { p.claimed = cluster.FormatOf(s) >= cluster.TaskFormat })
+		p.claimed = true
 		if err := p.checkNameAgain(ctx); err != nil {
 			return err
 		}

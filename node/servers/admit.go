@@ -113,23 +113,13 @@ func removeFailedNode(ctx context.Context, m *member.Member, id uint64, name str
 // IssueNodeCertificate adds a certificate for the new node to its join request.
 func IssueNodeCertificate(ctx context.Context, m *member.Member, o *member.Enrollee, req *apipb.JoinRequest) error {
 	req.CaCert = trust.EncodeCertificates(m.ID.Authorities()...)
-	if len(o.About.SigningRequest) == 0 { // this old version signs its own certificate, as do all nodes of such a cluster
-		signer := m.ID.Signer()
-		if signer == nil {
-			return rpcerr.Refused(catalog.VersionTooOld.Err(o.About.Version))
-		}
-		var err error
-		req.CaCert, req.CaKey, err = signer.PEM()
-		return err
-	}
 	res, err := m.Certify(ctx, &apipb.CertifyRequest{SigningRequest: o.About.SigningRequest, Node: req.NodeId})
 	if err != nil {
 		return err
 	}
 	req.NodeCert = res.Certificate
 	if signer := m.ID.Signer(); signer != nil && len(m.DB.Trust().GetAuthorities()) == 0 {
-		// If the database lists no CA, every node needs the key: any node may be the last one, or be
-		// downgraded to a version that does not start without it.
+		// If the database lists no CA, every node needs the key: any node may be the last one.
 		_, req.CaKey, err = signer.PEM()
 	}
 	return err

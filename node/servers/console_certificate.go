@@ -122,9 +122,6 @@ func (h *Handlers) ConsoleCertificateOrder(
 	if err != nil {
 		return nil, err
 	}
-	if err := m.DB.Allowed(installCommand(nil)); err != nil {
-		return nil, err
-	}
 	account := &pb.AcmeAccount{Directory: strings.TrimSpace(r.Msg.Directory), Contact: strings.TrimSpace(r.Msg.Contact), Authorities: r.Msg.Ca}
 	if account.Names, err = webcert.CheckNames(r.Msg.Names); err != nil {
 		return nil, rpcerr.Invalid(err)

@@ -148,9 +148,6 @@ func (h *Handlers) ServerSettingsSet(
 		return nil, err
 	}
 	command := &pb.Command{Kind: &pb.Command_ServerSettingsSet{ServerSettingsSet: wanted}}
-	if err := m.DB.Allowed(command); err != nil {
-		return nil, err
-	}
 	var servers []newServer
 	for _, n := range cluster.SortedNodes(state) {
 		if !cluster.Responds(n) {

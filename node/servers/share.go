@@ -43,17 +43,8 @@ func (h *Handlers) ProbeShare(
 func prepareShare(ctx context.Context, m *member.Member, typed string, cmd *pb.QuorumSet) (end func(used bool), err error) {
 	dir, isValid := witnessdir.Clean(typed)
 	var present string
-	var early error
-	m.DB.View(func(s *pb.State) {
-		present = s.Quorum.WitnessShare
-		early = cluster.Allowed(s, &pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: cmd}})
-		if witnessdir.IsExport(dir) && cluster.FormatOf(s) < witnessdir.Format {
-			early = catalog.WitnessExportNeedsUpgrade.Err()
-		}
-	})
+	m.DB.View(func(s *pb.State) { present = s.Quorum.WitnessShare })
 	switch {
-	case early != nil:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, early)
 	case present != "" && (typed == "" || dir == present || dir == witnessdir.Parent(present)):
 		cmd.WitnessShare = present
 		return func(bool) {}, nil

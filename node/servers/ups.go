@@ -131,9 +131,6 @@ func (h *Handlers) UpsSet(ctx context.Context, r *connect.Request[apipb.UpsSetti
 		return nil, err
 	}
 	command := &pb.Command{Kind: &pb.Command_UpsSet{UpsSet: wanted}}
-	if err := m.DB.Allowed(command); err != nil {
-		return nil, err
-	}
 	state := m.DB.Clone()
 	res := &apipb.UpsInfo{Settings: shownUPS(wanted)}
 	if res.Readings, err = h.tryUPS(ctx, m, state, wanted); err != nil {

@@ -292,9 +292,6 @@ func (a askedNode) ReachGossip(ctx context.Context, addresses []string) ([]*apip
 // Survey implements validate.Node.
 func (a askedNode) Survey(ctx context.Context, hosts []string) (*apipb.SurveyResponse, error) {
 	res, err := a.Service.Survey(ctx, connect.NewRequest(&apipb.SurveyRequest{Hosts: hosts}))
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, validate.ErrOlder
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -304,9 +301,6 @@ func (a askedNode) Survey(ctx context.Context, hosts []string) (*apipb.SurveyRes
 // ProbeVLANs sends and receives tagged frames for the validation of VLANs.
 func (a askedNode) ProbeVLANs(ctx context.Context, r *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error) {
 	res, err := a.Service.ProbeVlans(ctx, connect.NewRequest(r))
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, validate.ErrOlder
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func addChecks(status *sitepb.Standings, s *pb.State, peer string) {
 			outdated = catalog.NodeChecksExpired.With(n.Name).String()
 		}
 	}
-	status.ChecksReplicas = cluster.FormatOf(s) >= evidence.Format
+	status.ChecksReplicas = true
 	status.Checks = map[string]*pb.ReplicaCheck{}
 	for name, r := range s.Replicas {
 		check := evidence.OfReplica(r)
@@ -45,7 +45,7 @@ func recordChecks(ctx context.Context, m *member.Member, peer string, theirs *si
 	hasNews := false
 	m.DB.View(func(s *pb.State) {
 		p := s.Peers[peer]
-		if p == nil || cluster.FormatOf(s) < evidence.Format {
+		if p == nil {
 			return
 		}
 		for name, check := range theirs.GetChecks() {

@@ -114,7 +114,7 @@ func (k *vmBuilder) startEarly(how *apipb.EarlyStart) error {
 	if how == nil {
 		return nil
 	}
-	err := fill.Check(k.m.DB, how.Bandwidth)
+	err := fill.CheckBandwidth(how.Bandwidth)
 	if err == nil {
 		k.early = how
 	} else if how.Bandwidth == 0 {

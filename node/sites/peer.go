@@ -34,10 +34,6 @@ func ownSide(m *member.Member, asked []string, volume string) (addresses []strin
 		return nil, "", invalid(err)
 	}
 	m.DB.View(func(s *pb.State) {
-		if err = cluster.Has(s, cluster.ProtectionFormat); err != nil {
-			err = rpcerr.Refused(err)
-			return
-		}
 		if volume == "" && len(s.Volumes) > 1 {
 			err = invalid(catalog.ReplicaVolumeAmbiguous.Err())
 			return

@@ -30,16 +30,9 @@ import (
 func (h *Sites) receive(
 	ctx context.Context, m *member.Member, c *sitelink.Conn, p *pb.Peer, offer *sitepb.Offer,
 ) (point *pb.BackupPoint, after func(), err error) {
-	var theirs *pb.ReplicaStanding
-	volume := ""
-	m.DB.View(func(s *pb.State) {
-		theirs = knownFields(s, offer.Machine)
-		if cluster.FormatOf(s) >= cluster.RemovalFormat {
-			volume = p.Volume
-		}
-	})
+	theirs := knownFields(offer.Machine)
 	report := func(k *pb.ReplicaReceive) error {
-		k.Peer, k.Machine, k.Volume = p.Name, theirs, volume
+		k.Peer, k.Machine, k.Volume = p.Name, theirs, p.Volume
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaReceive{ReplicaReceive: k}})
 		return err
 	}

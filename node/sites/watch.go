@@ -115,9 +115,9 @@ const (
 )
 
 // recordableTypes returns a peer's machine types, or none if the database cannot hold them.
-func recordableTypes(s *pb.State, types []string) []string {
+func recordableTypes(types []string) []string {
 	tooLong := func(name string) bool { return len(name) > maxTypeName }
-	if cluster.FormatOf(s) < cluster.SerialFormat || len(types) > maxPeerTypes || slices.ContainsFunc(types, tooLong) {
+	if len(types) > maxPeerTypes || slices.ContainsFunc(types, tooLong) {
 		return nil
 	}
 	return types
@@ -129,11 +129,11 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 	news, theirs := false, heard.Machines
 	m.DB.View(func(s *pb.State) {
 		heard.Machines = nil
-		heard.MachineTypes = recordableTypes(s, heard.MachineTypes)
+		heard.MachineTypes = recordableTypes(heard.MachineTypes)
 		seen := map[string]bool{}
 		for _, st := range theirs {
 			if s.Replicas[st.Machine].GetPeer() == heard.Peer && !seen[st.Machine] {
-				heard.Machines, seen[st.Machine] = append(heard.Machines, knownFields(s, st)), true
+				heard.Machines, seen[st.Machine] = append(heard.Machines, knownFields(st)), true
 			}
 		}
 		news = cluster.PeerNews(s, heard)
@@ -145,14 +145,12 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 	return err
 }
 
-// knownFields returns a status without the fields that this version or database format does not support. An unknown
-// role is treated as primary.
-func knownFields(s *pb.State, st *pb.ReplicaStanding) *pb.ReplicaStanding {
+// knownFields returns a status without the fields that this version does not support. An unknown role is treated as primary.
+func knownFields(st *pb.ReplicaStanding) *pb.ReplicaStanding {
 	out := &pb.ReplicaStanding{
 		Machine: st.GetMachine(), Role: st.GetRole(), Generation: st.GetGeneration(), EveryMs: st.GetEveryMs(), KeepMs: st.GetKeepMs(),
-		Running: st.GetRunning(),
+		Running: st.GetRunning(), Scheduled: st.GetScheduled(),
 	}
-	out.Scheduled = st.GetScheduled() && cluster.FormatOf(s) >= cluster.IdentityFormat
 	if pb.ReplicaRole_name[int32(out.Role)] == "" {
 		out.Role = pb.ReplicaRole_REPLICA_ROLE_PRIMARY
 	}

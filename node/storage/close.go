@@ -89,9 +89,7 @@ func (h *Handlers) CsvRemove(
 
 func removeVolume(ctx context.Context, m *member.Member, r *apipb.CsvRemoveRequest) (*apipb.CsvRemoveResponse, error) {
 	remove := volumeRemoval(r.Volume)
-	m.DB.View(func(s *pb.State) {
-		remove.GetVolumeRemove().UnlessNeeded = cluster.FormatOf(s) >= cluster.RemovalFormat
-	})
+	remove.GetVolumeRemove().UnlessNeeded = true
 	contents, err := checkVolumeRemoval(ctx, m, remove)
 	if err != nil {
 		return nil, err

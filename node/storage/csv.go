@@ -88,7 +88,7 @@ func AddVolume(ctx context.Context, m *member.Member, r *apipb.CsvAddRequest) (_
 	if err := checkAddable(s, d, name, m.ID.NodeID); err != nil {
 		return nil, err
 	}
-	if err := member.CheckVolumeSize(s, d.Name, d.Size); err != nil && !r.Keep { // an existing volume may be smaller than its LUN
+	if err := member.CheckVolumeSize(d.Name, d.Size); err != nil && !r.Keep { // an existing volume may be smaller than its LUN
 		return nil, err
 	}
 	claim, end, err := m.Claim(ctx, d, "volume "+name)

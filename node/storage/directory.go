@@ -53,9 +53,6 @@ const directoryTimeout = 30 * time.Second
 // AdoptDirectory tests a directory from every node that is up, marks it as a volume, and returns the ID in
 // the marker. end removes the marker if the directory was not used.
 func AdoptDirectory(ctx context.Context, m *member.Member, dir string) (id string, end func(used bool), err error) {
-	if err := m.DB.Allowed(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Directory: dir}}}); err != nil {
-		return "", nil, err
-	}
 	if !filepath.IsAbs(dir) || filepath.Clean(dir) != dir {
 		return "", nil, rpcerr.Invalid(catalog.DirectoryNotAbsolute.Err(dir))
 	}

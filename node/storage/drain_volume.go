@@ -18,7 +18,7 @@ import (
 func (h *Handlers) CsvDrain(
 	ctx context.Context, r *connect.Request[apipb.CsvDrainRequest], out *connect.ServerStream[apipb.VolumeDrainUpdate],
 ) error {
-	m, err := h.member.WithTasks(ctx)
+	m, err := h.member.AfterBarrier(ctx)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (h *Handlers) CsvDrain(
 func (h *Handlers) PeerMove(
 	ctx context.Context, r *connect.Request[apipb.PeerMoveRequest], out *connect.ServerStream[apipb.VolumeDrainUpdate],
 ) error {
-	m, err := h.member.WithTasks(ctx)
+	m, err := h.member.AfterBarrier(ctx)
 	if err != nil {
 		return err
 	}

@@ -49,15 +49,12 @@ func (h *Handlers) CsvGrow(
 	if v.Directory != "" {
 		return nil, rpcerr.Refused(catalog.GrowOfDirectory.Err(v.Name, v.Directory))
 	}
-	if err := m.DB.Allowed(&pb.Command{Kind: &pb.Command_VolumeGrown{VolumeGrown: &pb.VolumeGrown{Name: v.Name}}}); err != nil {
-		return nil, err
-	}
 	res := &apipb.CsvGrowResponse{}
 	lun, err := m.CallOn(ctx, v.Coordinator, apipbconnect.NodeServiceClient.GrowVolume, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
 	if err != nil {
 		return nil, err
 	}
-	if err := member.CheckVolumeSize(s, v.Name, lun.LunSize); err != nil {
+	if err := member.CheckVolumeSize(v.Name, lun.LunSize); err != nil {
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {

@@ -49,9 +49,6 @@ func SetUnmap(ctx context.Context, m *member.Member, r *apipb.CsvUnmapRequest) (
 	command := &pb.Command{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: set}}
 	if r.On {
 		set.Rate = cmp.Or(r.Rate, v.UnmapRate, cluster.DefaultUnmapRate)
-		if err := m.DB.Allowed(command); err != nil {
-			return nil, err
-		}
 		if tried := cluster.Try(s, command); tried.Code != pb.Code_CODE_OK {
 			return nil, &localdb.RefusedError{Result: tried}
 		}

@@ -139,7 +139,7 @@ func (h *Handlers) DirectorySet(
 	if err != nil {
 		return nil, err
 	}
-	warnings := append(providerWarnings(m, d, formerClient), problemsOf(checkDirectory(ctx, m, d))...)
+	warnings := append(providerWarnings(d, formerClient), problemsOf(checkDirectory(ctx, m, d))...)
 	set := &pb.UserDirectorySet{Directory: d, Add: r.Msg.Add}
 	res, err := proposeForDirectory(ctx, m, d.Name, &pb.Command{Kind: &pb.Command_UserDirectorySet{UserDirectorySet: set}})
 	if err != nil {
@@ -150,19 +150,13 @@ func (h *Handlers) DirectorySet(
 }
 
 // providerWarnings returns what an administrator should know about the new settings of a provider.
-func providerWarnings(m *member.Member, d *pb.UserDirectory, formerClient string) (warnings []string) {
+func providerWarnings(d *pb.UserDirectory, formerClient string) (warnings []string) {
 	if oidc.UsesVerifiableClaim(d.Oidc) {
 		warnings = append(warnings, "names or roles come from an address that users may be able to choose: it is refused if the "+
 			"provider marks it as not verified, but some providers, such as Entra ID, send no such mark")
 	}
 	if formerClient == "" || formerClient == d.Oidc.GetClientId() {
 		return warnings
-	}
-	var format uint32
-	m.DB.View(func(s *pb.State) { format = cluster.FormatOf(s) })
-	if format < cluster.SignInFormat {
-		return append(warnings, "if the provider gives the new client ID other subjects, as Entra ID does, each known user is refused "+
-			"until you run `clusterctl user remove` for that name")
 	}
 	return append(warnings, "the provider may give the new client ID other subjects, so each known user is recognized by name at "+
 		"the next sign-in")

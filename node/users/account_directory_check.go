@@ -69,9 +69,7 @@ func checkDirectory(ctx context.Context, m *member.Member, d *pb.UserDirectory) 
 	for i, n := range nodes {
 		all.Go(func() {
 			results, err := probeFrom(ctx, m, n.Id, d)
-			if connect.CodeOf(err) == connect.CodeUnimplemented {
-				results = []*apipb.DirectoryCheckResult{{Problem: "the node has an older version, which cannot test a directory"}}
-			} else if err != nil {
+			if err != nil {
 				results = []*apipb.DirectoryCheckResult{{Problem: "the node does not respond: " + err.Error()}}
 			}
 			for _, result := range results {

@@ -116,9 +116,6 @@ func checkSecondFactorChange(s *pb.State, account *pb.Account, removes bool) err
 	if removes && cluster.NeedsSecondFactor(s, cluster.AccountGrants(s, account)) {
 		return rpcerr.Refused(catalog.SecondFactorRequired.Err())
 	}
-	if err := cluster.Has(s, cluster.SignInFormat); err != nil && account.Directory != "" {
-		return rpcerr.Refused(err)
-	}
 	return nil
 }
 

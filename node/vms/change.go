@@ -327,9 +327,9 @@ func errBusy(ctx context.Context, m *member.Member, name string) error {
 	return rpcerr.Refused(catalog.CannotChangeNow.Err(name, why))
 }
 
-// formatFor returns the oldest format of the database in which all nodes know these settings.
+// formatFor returns the oldest format, from that of the previous release on, in which all nodes know these settings.
 func formatFor(s vm.Settings) uint32 {
-	format := uint32(cluster.OldestFormat)
+	format := uint32(cluster.PreviousFormat)
 	for format < cluster.Format && !reflect.DeepEqual(s, resources.AsOf(s, format)) {
 		format++
 	}

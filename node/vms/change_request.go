@@ -74,9 +74,7 @@ func settingsChange(m *member.Member, r *apipb.VmSet) (c changes.Set, err error)
 	if r.CpuModel != nil {
 		values["cpu_model"] = agent.ModelNamed(*r.CpuModel)
 	}
-	var format uint32
 	m.DB.View(func(s *pb.State) {
-		format = cluster.FormatOf(s)
 		if name, given := values["machine_type"].(string); given {
 			values["machine_type"], err = cluster.ChooseMachineType(s, name)
 		}
@@ -87,7 +85,7 @@ func settingsChange(m *member.Member, r *apipb.VmSet) (c changes.Set, err error)
 	c = changes.SetOf(values)
 	c.Hardware = changes.Hardware{
 		UpgradeDevices:     r.Hardware.GetUpgradeDevices(),
-		Serials:            r.Hardware.GetUpgradeDevices() && format >= cluster.SerialFormat,
+		Serials:            r.Hardware.GetUpgradeDevices(),
 		UpdateCertificates: r.Hardware.GetUpdateCertificates(),
 	}
 	return c, nil

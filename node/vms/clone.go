@@ -8,7 +8,6 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
-	"quorate/cluster"
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -80,9 +79,7 @@ func (c *cloning) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	if err := m.ReachesDisks(vm.Place{Settings: settings, Folder: c.clone.From}); err != nil {
 		return provision.Plan{}, err
 	}
-	var format uint32
-	m.DB.View(func(s *pb.State) { format = cluster.FormatOf(s) })
-	if c.clone.Seed, err = provisioner.SeedOfClone(c.request, settings, format); err != nil {
+	if c.clone.Seed, err = provisioner.SeedOfClone(c.request, settings); err != nil {
 		return provision.Plan{}, err
 	}
 	if err := flattenFor(ctx, m, &c.clone, name, c.request.Checkpoint); err != nil {

@@ -3,8 +3,6 @@ package vms
 import (
 	"context"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -28,14 +26,10 @@ func needsStoppedVM(r *apipb.VmSet) bool {
 	return r.GetHardware().GetUpdateCertificates()
 }
 
-// checkHardwareChange refuses a change of the hardware, which may be nil, that some node would not understand or cannot
-// emulate.
+// checkHardwareChange refuses a change of the hardware, which may be nil, that some node cannot emulate.
 func checkHardwareChange(s *pb.State, r *apipb.VmSetHardware) error {
 	if r == nil {
 		return nil
-	}
-	if err := cluster.Has(s, cluster.DevicesFormat); err != nil {
-		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	firmware, _ := choice.Among(r.GetFirmware(), vm.Firmwares)
 	return provisioner.CheckEmulated(s, vm.Settings{Firmware: firmware, SecureBoot: r.GetSecureBoot(), TPM: r.GetTpm()}.Emulated())

@@ -107,7 +107,7 @@ func (h *Handlers) checkRename(ctx context.Context, m *member.Member, name, next
 		return volume, true, nil
 	}
 	m.DB.View(func(s *pb.State) {
-		if err = cluster.Has(s, cluster.MachineFormat); err == nil && s.Groups[next] != nil {
+		if s.Groups[next] != nil {
 			err = catalog.NameOfVMOrGroupTaken.Err(next)
 		}
 	})

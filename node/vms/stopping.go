@@ -37,9 +37,7 @@ func (h *Handlers) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRe
 			may = cluster.NeverCut
 		}
 		ask := time.Duration(q.AskMs) * time.Millisecond
-		// Before this format, every guest gets the timeout in its settings.
 		m.DB.View(func(s *pb.State) {
-			asks = cluster.Has(s, cluster.SizeFormat) == nil
 			if g := s.Groups[q.Name]; g.GetDesire() == pb.Desire_DESIRE_STOPPED && g.GetStatus().GetState() != pb.GroupState_GROUP_STATE_OFFLINE {
 				// The VM is already shutting down. A second stop neither shortens the guest's timeout nor
 				// cancels a requested power-off.
@@ -49,10 +47,10 @@ func (h *Handlers) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRe
 				}
 			}
 		})
-		if asks && !q.Hard && may+ask > by {
+		if !q.Hard && may+ask > by {
 			cmd.StopTimeoutMs = max(cmd.StopTimeoutMs, (may + ask).Milliseconds())
 		}
-		asks = asks && !q.Hard && ask > 0
+		asks = !q.Hard && ask > 0
 		limit = max(may+ask, time.Duration(cmd.StopTimeoutMs)*time.Millisecond) + agent.StopMargin
 		if asks {
 			limit = may
@@ -84,7 +82,7 @@ func (h *Handlers) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRe
 }
 
 // checkNeverCut refuses a request for a shutdown without a timeout if that cannot be promised.
-func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) (err error) {
+func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) error {
 	switch {
 	case !q.NeverCut:
 		return nil
@@ -92,10 +90,6 @@ func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) (err error) {
 		return rpcerr.Invalid(catalog.HardAndNeverCut.Err(q.Name))
 	case m.Agent.IsRole(q.Name):
 		return rpcerr.Refused(catalog.StopOfGroup.Err(q.Name))
-	}
-	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.SizeFormat) })
-	if err != nil {
-		return rpcerr.Refused(err)
 	}
 	return nil
 }

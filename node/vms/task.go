@@ -27,7 +27,7 @@ const cancelWait = 1500 * time.Millisecond
 func (h *Handlers) TaskList(
 	ctx context.Context, r *connect.Request[apipb.TaskListRequest],
 ) (*connect.Response[apipb.TaskListResponse], error) {
-	m, err := h.member.WithTasks(ctx)
+	m, err := h.member.AfterBarrier(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (h *Handlers) TaskList(
 
 // TaskShow implements the service.
 func (h *Handlers) TaskShow(ctx context.Context, r *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
-	m, err := h.member.WithTasks(ctx)
+	m, err := h.member.AfterBarrier(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (h *Handlers) TaskShow(ctx context.Context, r *connect.Request[apipb.TaskRe
 
 // TaskCancel implements the service.
 func (h *Handlers) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskRequest]) (*connect.Response[apipb.TaskInfo], error) {
-	m, err := h.member.WithTasks(ctx)
+	m, err := h.member.AfterBarrier(ctx)
 	if err != nil {
 		return nil, err
 	}

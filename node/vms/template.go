@@ -1,7 +1,6 @@
 package vms
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -50,7 +49,7 @@ func (h *Handlers) templateFolder(ctx context.Context, m *member.Member, name st
 	if err != nil {
 		return "", err
 	}
-	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.Has(s, cluster.MachineFormat), cluster.KeepsName(s, name)) })
+	m.DB.View(func(s *pb.State) { err = cluster.KeepsName(s, name) })
 	if err != nil {
 		return "", connect.NewError(connect.CodeFailedPrecondition, err)
 	}

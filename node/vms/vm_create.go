@@ -6,7 +6,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -66,15 +65,13 @@ func (c *creation) Plan(ctx context.Context, to provision.Target) (_ provision.P
 		Networks: networks, CPUModel: provisioner.CPUModelFor(r.CpuModel), MachineType: m.MachineTypeForNew(ctx),
 		CheckImageSize: func(size int64) error { return agent.Plain(checkSize(size)) },
 	}
-	var format uint32
 	m.DB.View(func(s *pb.State) {
-		format = cluster.FormatOf(s)
 		if c.spec.Hardware, err = provisioner.HardwareOf(r.Hardware, s); err == nil {
 			err = provisioner.CheckEmulated(s, c.spec.Needs())
 		}
 	})
 	if err == nil {
-		c.spec.Seed, err = provisioner.Seed(r, format)
+		c.spec.Seed, err = provisioner.Seed(r)
 	}
 	return provision.Plan{}, err
 }

@@ -129,7 +129,7 @@ func prepareServer(q *setupRequest) (setupWork, error) {
 			return setupOutcome{}, i18n.Fault("%s is the name of this server: add another one, with a name of its own", q.Node)
 		case found.Fault != "":
 			return setupOutcome{}, errors.New(found.Fault)
-		case found.Description.GetFormat() < cluster.SignInFormat:
+		case found.Description.GetFormat() < cluster.PreviousFormat:
 			return setupOutcome{}, i18n.Fault("%s has an older version of Quorate: install the same version on all servers", found.Name)
 		}
 		return setupOutcome{Text: i18n.Say("%s was added.", found.Name)}, q.c.setup.change(func(s *setupState) {

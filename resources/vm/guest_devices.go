@@ -72,3 +72,6 @@ func (s Settings) ioReserve(port int) int {
 func (s Settings) lacksIOWindow(n Network) bool {
 	return s.OS == "windows" && n.Model == E1000E && s.ioReserve(n.Slot) == 0
 }
+
+// AsNew adds the devices, the stop timeout and the disks' serial numbers of a new VM to the settings.
+func (s Settings) AsNew() Settings { return s.WithNewDevices().WithNewStopTime().WithSerials() }

@@ -75,7 +75,7 @@ type Hardware struct {
 	// OnShutdown, Description and Tags are as in Settings.
 	OnShutdown, Description string
 	Tags                    []string
-	// Legacy creates a VM that nodes of an earlier version can run: its devices have no slots.
+	// Legacy creates a VM as the first release did: its devices have no slots. Tests of such VMs use it.
 	Legacy bool
 	// NewDevices adds the devices of Settings.WithNewDevices.
 	NewDevices bool

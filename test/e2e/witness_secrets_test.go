@@ -49,7 +49,10 @@ func TestNoLUNHasASecret(t *testing.T) {
 		return nil
 	})
 
-	s.Healthy()
+	s.Eventually("both nodes are up", func() error {
+		st, err := s.StatusOf("s1")
+		return errors.Join(err, st.Well())
+	})
 	s.Must("s1", "quorum", "set", "--witness", "Cluster Disk 4")
 	addSecret("new")
 	if luns := lunsWith(s, marker); len(luns) > 0 {

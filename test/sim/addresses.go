@@ -89,9 +89,6 @@ func (d *noded) dropAddresses() {
 // address sets, changes or removes the cluster's address.
 func (a *admin) address(c *clusterd) {
 	ip := append(clusterAddresses, "")[a.w.e.rand.IntN(1+len(clusterAddresses))]
-	if ip == "" && cluster.FormatOf(c.db.State()) < cluster.AddressFormat {
-		return // two nodes may hold an address that is then set again, as docs/howto/upgrade.md says
-	}
 	a.proposeAndLog(c, fmt.Sprintf("gives the cluster the address %q", ip),
 		&pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
 }

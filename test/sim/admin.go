@@ -389,9 +389,6 @@ func (a *admin) modeOnShare(c *clusterd, m pb.QuorumMode) {
 		return
 	}
 	cmd.GetQuorumSet().WitnessShare = "/share/new"
-	if cluster.Allowed(c.db.State(), cmd) != nil {
-		return
-	}
 	a.w.folders++
 	folder := witness.NewFolder("/share", a.w.id, strconv.Itoa(a.w.folders))
 	ctx, cancel := c.p.withTimeout(context.Background(), shareTimeout)

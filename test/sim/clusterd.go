@@ -171,7 +171,6 @@ func (c *clusterd) frame(to uint64, m *raftpb.Message, generation uint64) {
 	incarnation := c.incarnation
 	if m != nil {
 		m = proto.Clone(m).(*raftpb.Message)
-		c.w.untime(m, from, to)
 	}
 	c.w.send(from, to, func() {
 		n := c.w.node(to)
@@ -246,8 +245,7 @@ func (c *clusterd) timings() cluster.Timings { return cluster.TimingsOf(c.db.Sta
 
 func leadership(st consensus.Status) cluster.Leadership {
 	return cluster.Leadership{
-		Leads: st.IsLeader, Term: st.Term, Applied: st.Applied, Commit: st.Commit, Since: st.LeaderSince,
-		LastQuorum: st.LastQuorum, Quiet: st.Quiet, Silence: st.Silence, Untimed: st.Untimed,
+		Leads: st.IsLeader, Term: st.Term, Applied: st.Applied, Commit: st.Commit, Since: st.LeaderSince, LastQuorum: st.LastQuorum,
 	}
 }
 
@@ -310,7 +308,7 @@ func (c *clusterd) lead() time.Duration {
 	}
 	d := c.control.Step(cluster.Input{
 		Now: c.n.now(), WallMS: c.n.wall(), Self: c.n.id, State: s, Holdings: c.db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince,
-		Leader: st.ID, Quiet: l.QuietBefore(c.w.profile),
+		Leader: st.ID, Quiet: st.Silence,
 		Heard: heard, Conf: configuration(st), CaughtUp: caughtUp(st), Changing: c.busy["change"] || st.Changing, Load: load,
 		Survey: c.agent.LatestSurvey(),
 	})

@@ -3,36 +3,16 @@ package sim
 import (
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/reflect/protopath"
-	"google.golang.org/protobuf/reflect/protorange"
-
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
-	"quorate/internal/message/messagepb"
 )
 
 // formatOf returns the newest database format that the node's clusterd supports. Each restart of clusterd
 // simulates an upgrade by one format.
 func (n *node) formatOf() uint32 {
-	if n.w.opt.untimed {
-		return cluster.LeaseFormat - 1
-	}
-	return min(cluster.OldestFormat+uint32(max(n.starts, 1))-1, cluster.Format)
-}
-
-// untime strips the timing data from vote requests and responses if the sender or receiver is too old to
-// support it.
-func (w *world) untime(m *raftpb.Message, from, to uint64) {
-	old := func(id uint64) bool { n := w.node(id); return n != nil && n.formatOf() < cluster.LeaseFormat }
-	switch m.GetType() {
-	case raftpb.MsgPreVote, raftpb.MsgVote, raftpb.MsgVoteResp:
-		if string(m.GetContext()) != "CampaignTransfer" && (old(from) || old(to)) {
-			m.Context = nil
-		}
-	}
+	return min(cluster.PreviousFormat+uint32(max(n.starts, 1))-1, cluster.Format)
 }
 
 // describe reports the node's capabilities to the cluster, as node/clusterd does.
@@ -57,25 +37,16 @@ func (a *admin) upgrade(c *clusterd) {
 	}
 }
 
-// formatCheck verifies that every node supports the database's format, and that the database has the codes of its texts from
-// cluster.CodeFormat on, and none before.
+// formatCheck verifies that every node supports the database's format, and that the events have the codes of their texts.
 type formatCheck struct {
 	w        *world
 	commands int
 }
 
-// codesEvery is how often the codes are checked, in commands. Each check visits the whole database.
+// codesEvery is how often the codes are checked, in commands.
 const codesEvery = 16
 
 func (c *formatCheck) checkCodes(s *pb.State) {
-	if cluster.FormatOf(s) < cluster.CodeFormat {
-		_ = protorange.Range(s.ProtoReflect(), func(at protopath.Values) error { // it returns only the function's error
-			if f := at.Index(-1).Step.FieldDescriptor(); f != nil && messagepb.IsCoded(f) {
-				c.w.fail("format", "the database of format %d has a code in %s, which an older node would not store", cluster.FormatOf(s), at.Path)
-			}
-			return nil
-		})
-	}
 	for _, e := range s.Events[max(0, len(s.Events)-codesEvery):] {
 		rendered, _ := catalog.English().Render(e.CodedText.Text(e.Text).Message(), message.Sentence)
 		if rendered != e.Text {

@@ -18,8 +18,6 @@ var scripts = map[string]func(seed uint64) Options{
 		opt.Length += cluster.ReturnWait // the quorum is lost for a moment
 		return opt
 	},
-	"old voters": func(seed uint64) Options { return scripted(seed, Options{script: unevenSilence, untimed: true}) },
-	"upgrade":    func(seed uint64) Options { return scripted(seed, Options{script: cutAndUpgrade, notUpgraded: true}) },
 	"slow start": func(seed uint64) Options { return scripted(seed, Options{script: cutWhileStarting(18 * time.Second)}) },
 	"power cut":  func(seed uint64) Options { return scripted(seed, Options{script: switchOffWhileWritesLinger}) },
 	"hung start": func(seed uint64) Options {
@@ -71,16 +69,6 @@ func unevenSilence(w *world) {
 			link(w, deaf, voter, true) // otherwise the voter would always campaign first
 			w.e.after(w.e.between(1500*time.Millisecond, 1900*time.Millisecond), nil, func() { link(w, deaf, voter, false) })
 		})
-	})
-}
-
-// cutAndUpgrade cuts a node off with the longer lease, just before the cluster is upgraded.
-func cutAndUpgrade(w *world) {
-	w.e.after(20*time.Second, nil, func() {
-		leader, lost, other := roles(w)
-		link(w, lost, leader, true)
-		link(w, lost, other, true)
-		leader.clusterd.p.spawn(func() { w.admin.upgrade(leader.clusterd) })
 	})
 }
 

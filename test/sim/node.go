@@ -252,8 +252,8 @@ func (w *world) found() *raftpb.Snapshot {
 		}
 	}
 	format := w.nodes[0].formatOf()
-	if w.opt.notUpgraded || w.opt.script == nil && w.opt.Seed%3 == 0 && !w.needsClaims() && !w.unmaps() && !w.hasOnlyOutages() {
-		format = min(format, cluster.LeaseFormat-1) // an upgrade shortens the leases
+	if w.opt.script == nil && w.opt.Seed%3 == 0 && !w.needsClaims() && !w.unmaps() && !w.hasOnlyOutages() {
+		format = cluster.PreviousFormat
 	}
 	db := cluster.Found(&pb.Cluster{Id: w.id, Name: "sim", CreatedMs: at, Sensitivity: w.profile.Name, Format: format}, w.nodes[0].described())
 	id := uint64(0)

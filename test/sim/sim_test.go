@@ -81,7 +81,7 @@ func TestSeeds(t *testing.T) {
 		"machines that went on from a saved state": all.Restores, "moves that failed": all.MovesFailed, "late writes": all.LateWrites,
 		"reads": all.Reads, "addresses of the cluster that came up": all.Addresses, "judgements of a calm": all.Settled,
 		"VMs that were held": all.Holds, "leases from the storage": all.StorageLeases,
-		"formats after the first": int(all.Format) - cluster.OldestFormat,
+		"upgrades of the format": int(all.Format) - cluster.PreviousFormat,
 	} {
 		if n == 0 {
 			t.Errorf("no seed produced any %s", what)

@@ -51,9 +51,6 @@ type Options struct {
 	script func(*world)
 	// diskOnly starts the cluster with the witness as its only voter.
 	diskOnly bool
-	// notUpgraded starts a scripted cluster with the database format before cluster.LeaseFormat. untimed
-	// gives the nodes binaries of that format too.
-	notUpgraded, untimed bool
 }
 
 // DefaultLength is the default simulated time of a run.

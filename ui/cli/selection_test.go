@@ -94,9 +94,6 @@ func TestMistypedSelectionChangesNothing(t *testing.T) {
 	if r := withTags(t).run(t, "vm", "start", "Сервер", "1С"); r.status != client.ExitUsage || !strings.Contains(r.err, `"Сервер 1С"`) {
 		t.Errorf("vm start with an unquoted name = %+v, want the advice to quote it", r)
 	}
-	if r := newFake(t).run(t, "vm", "list", "--tag", "shop"); !strings.Contains(r.err, "cluster upgrade") {
-		t.Errorf("--tag with an older database = %+v, want the advice to upgrade", r)
-	}
 }
 
 func TestStartsAreRequestedInTheirOrder(t *testing.T) {

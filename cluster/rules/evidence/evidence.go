@@ -14,9 +14,6 @@ import (
 	"quorate/internal/message"
 )
 
-// Format is the first database format with reports and acknowledgements.
-const Format = 17
-
 const (
 	// RenewEvery is how often a node repeats a report that has not changed. A change is reported at once.
 	RenewEvery = 5 * time.Minute

@@ -52,8 +52,8 @@ type tracker struct {
 
 // getsIncidents reports whether a target gets one message for several events. A webhook for events of all levels is the feed of a
 // program, which gets each.
-func getsIncidents(s *pb.State, t *pb.NotifyTarget) bool {
-	return cluster.FormatOf(s) >= cluster.IncidentFormat && (t.Mail != nil || t.Severity != cluster.Info)
+func getsIncidents(t *pb.NotifyTarget) bool {
+	return t.Mail != nil || t.Severity != cluster.Info
 }
 
 // since returns the time since a leader's stamp. Another leader's clock may differ either way, which must hold no message back.
@@ -66,7 +66,7 @@ func wasTold(in *pb.Incident) bool { return in.Id != "" }
 
 // take adds an event to an incident, and reports whether it did.
 func (k tracker) take(e *pb.Event) bool {
-	if !getsIncidents(k.s, k.t) || standsAlone(e) {
+	if !getsIncidents(k.t) || standsAlone(e) {
 		return false
 	}
 	wanted, f := Wants(k.t, e), faultOf(k.s, e)

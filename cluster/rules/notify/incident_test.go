@@ -306,19 +306,12 @@ func TestProblemOfTheChecksIsOneIncident(t *testing.T) {
 	x.want("resolved")
 }
 
-func TestFeedAndOlderFormatGetEachEvent(t *testing.T) {
-	for name, change := range map[string]func(*site){
-		"feed": func(x *site) {
-			x.to.Mail, x.to.Severity, x.to.Kinds = nil, cluster.Info, []string{"node-*", "group-moved", "room-*"}
-		},
-		"older format": func(x *site) { x.s.Cluster.Format = 16 },
-	} {
-		x := newSite(t)
-		change(x)
-		x.cutPower(vms...)
-		if p := x.to.Progress; len(x.sent) != 7 || len(p.Incidents) > 0 {
-			t.Errorf("%s: %d messages and the incidents %v, want 7 and none", name, len(x.sent), p.Incidents)
-		}
+func TestFeedGetsEachEvent(t *testing.T) {
+	x := newSite(t)
+	x.to.Mail, x.to.Severity, x.to.Kinds = nil, cluster.Info, []string{"node-*", "group-moved", "room-*"}
+	x.cutPower(vms...)
+	if p := x.to.Progress; len(x.sent) != 7 || len(p.Incidents) > 0 {
+		t.Errorf("%d messages and the incidents %v, want 7 and none", len(x.sent), p.Incidents)
 	}
 }
 

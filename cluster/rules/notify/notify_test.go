@@ -58,7 +58,7 @@ func TestWhichEventsATargetGets(t *testing.T) {
 // TestRepeatedEventsAreCounted checks that the first event is sent immediately, and a summary of its repeats
 // after the window.
 func TestRepeatedEventsAreCounted(t *testing.T) {
-	to := target(cluster.Warning)
+	to := target(cluster.Info)
 	var events []*pb.Event
 	for i := range 5 {
 		events = append(events, &pb.Event{
@@ -113,7 +113,7 @@ func TestSubjectIsOneLine(t *testing.T) {
 // record. Each event is then sent or counted, and messages with one ID are the same.
 func TestEveryEventArrivesWhateverCrashes(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		to := target(rapid.SampledFrom(Levels).Draw(r, "severity"))
+		to := target(cluster.Info) // other targets get incidents
 		s := state(to)
 		now := int64(0)
 		sent, byID := map[uint64]bool{}, map[string]*Message{}

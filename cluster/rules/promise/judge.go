@@ -26,13 +26,12 @@ type judging struct {
 	up []*pb.Node
 	// machines are the VMs, without the copies that a site failover has left behind.
 	machines []*pb.Group
-	reports  bool // the database can hold reports
 	promise  string
 	findings []Finding
 }
 
 func newJudging(s *pb.State, now time.Time) *judging {
-	j := &judging{s: s, now: now, reports: cluster.FormatOf(s) >= evidence.Format}
+	j := &judging{s: s, now: now}
 	for _, n := range sorted(s.Nodes) {
 		if n.State == pb.NodeState_NODE_STATE_UP {
 			j.up = append(j.up, n)
@@ -99,9 +98,6 @@ func (j *judging) nodes() {
 
 // uncheckedNodes returns the nodes whose report is from before their return, or lacks something that is wanted now.
 func (j *judging) uncheckedNodes() (nodes []*pb.Node) {
-	if !j.reports {
-		return nil
-	}
 	files, models := evidence.Wanted(j.s)
 	for _, n := range j.up {
 		found := n.Checks.GetFound()
@@ -135,7 +131,7 @@ func targetAt(n *pb.Node, name string) *pb.TargetCheck {
 func (j *judging) vms() {
 	for _, g := range j.machines {
 		switch {
-		case !j.reports || len(cluster.LostFiles(g)) > 0: // each is a problem already
+		case len(cluster.LostFiles(g)) > 0: // that is a problem already
 		case g.Check == nil:
 			j.addVM(catalog.VMNotChecked, g.Name, message.Text{})
 		case g.Check.Fault != "":
@@ -295,7 +291,7 @@ func (j *judging) replicas() {
 	for _, r := range sorted(j.s.Replicas) {
 		check := evidence.OfReplica(r)
 		switch {
-		case r.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED || !j.reports:
+		case r.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED:
 		case r.Abandoned:
 			j.addVM(catalog.ReplicaAbandoned, r.Machine, catalog.PeerStoppedReplicating.With(r.Peer))
 		case GoesUnchecked(j.s, r):
@@ -318,7 +314,7 @@ func (j *judging) notifications() {
 	for _, t := range sorted(j.s.Notify) {
 		if last := cluster.LastNotification(t); last.GetFault() != "" {
 			j.add(catalog.NotificationsFail, t.Name, message.Plain(last.Fault))
-		} else if last == nil && j.reports {
+		} else if last == nil {
 			j.add(catalog.TargetNeverTried, t.Name, message.Text{})
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/rules/evidence"
 	"quorate/internal/catalog"
@@ -123,9 +122,6 @@ func Judge(s *pb.State, now time.Time) []Finding {
 
 // ChecksAreDue reports whether the nodes are about to report on something that has just changed.
 func ChecksAreDue(s *pb.State) bool {
-	if cluster.FormatOf(s) < evidence.Format {
-		return false
-	}
 	j := newJudging(s, time.Time{})
 	return len(j.uncheckedNodes()) > 0 || slices.ContainsFunc(j.machines, func(g *pb.Group) bool { return g.Check == nil })
 }

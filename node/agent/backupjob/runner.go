@@ -207,7 +207,7 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		job = Job{
 			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
 			ClusterID: s.Cluster.Id, Added: AddedAt(g), Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
-			Compress: cluster.Compresses(s, s.BackupTargets[j.Target]), tenure: cluster.TenureOf(g),
+			Compress: !s.BackupTargets[j.Target].GetUncompressed(), tenure: cluster.TenureOf(g),
 		}
 		r := s.Replicas[g.Name]
 		if cluster.IsReplicaTarget(j.Target) {

@@ -25,14 +25,10 @@ import (
 	"quorate/resources/vm"
 )
 
-// Check returns an error if the cluster cannot run a VM before its disks are copied.
-func Check(db *localdb.Database, bandwidth int64) (err error) {
+// CheckBandwidth returns an error if a limit for the copy of the disks is invalid.
+func CheckBandwidth(bandwidth int64) error {
 	if bandwidth < 0 {
 		return rpcerr.Invalid(catalog.BandwidthNegative.Err(bandwidth))
-	}
-	db.View(func(s *pb.State) { err = cluster.Has(s, cluster.FillFormat) })
-	if err != nil {
-		return rpcerr.Refused(catalog.EarlyStartImpossible.Err(err))
 	}
 	return nil
 }

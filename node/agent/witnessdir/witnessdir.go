@@ -13,9 +13,6 @@ import (
 	"quorate/host/mounts/nfsshare"
 )
 
-// Format is the database format from which all nodes can mount an export.
-const Format = 17
-
 const mountTimeout = 10 * time.Second
 
 // IsExport reports whether the nodes mount a directory themselves.

@@ -373,9 +373,6 @@ func (f *Follower) updateReport(fault error) {
 	}
 	noded, err := f.syncKeeper()
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		err = errors.New("the version of its noded is too old: install the new version there, and run `systemctl reload noded`, " +
-			"during which VMs continue to run. On Linux before 6.9, run `clusterctl node drain` first")
 	case err != nil:
 		err = fmt.Errorf("noded: %w", err)
 	case len(noded.Certificate) > 0:

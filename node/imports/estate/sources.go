@@ -89,9 +89,6 @@ func (h Handlers) EstateSourceSet(
 // store commits a source after all nodes have read it. This node tries first and alone, so that a wrong password counts only once.
 func (h Handlers) store(ctx context.Context, m *member.Member, set *pb.EstateSourceSet) (_ *apipb.EstateSourceInfo, err error) {
 	command := &pb.Command{Kind: &pb.Command_EstateSourceSet{EstateSourceSet: set}}
-	if err := m.DB.Allowed(command); err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	if set.Access.Fingerprint, err = reach(ctx, m, set.Access); err != nil {

@@ -137,7 +137,7 @@ func (g *guest) settingsFor(s vm.Settings) vm.Settings {
 		s.Networks[i].Name = "isolated"
 		s.Networks[i].Disconnected = s.Networks[i].Disconnected || !g.run.isolated
 	}
-	return g.run.m.WithNewDevices(s)
+	return s.AsNew()
 }
 
 func describeHardware(v *apipb.RehearsedVm, opened *vmimport.Opened) {

@@ -16,7 +16,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -103,10 +102,6 @@ func (n *Node) Start(ctx context.Context, m *member.Member, request *apipb.Rehea
 	opt, err := optionsOf(request)
 	if err != nil {
 		return 0, rpcerr.Invalid(err)
-	}
-	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.AsideTaskFormat) })
-	if err != nil {
-		return 0, rpcerr.Refused(err)
 	}
 	n.sweepOnce(m)
 	begun := make(chan error, 2) // only the first value is read

@@ -9,7 +9,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/names"
@@ -54,10 +53,7 @@ func adopt(ctx context.Context, m *member.Member, files *importer, r *apipb.VmIm
 	if err := overrideSettings(m, &a.settings, files, r); err != nil {
 		return a, err
 	}
-	sectorRemarks, err := keepSectors(m.DB.View, &a.settings, a.images)
-	if err != nil {
-		return a, err
-	}
+	sectorRemarks := keepSectors(&a.settings, a.images)
 	a.left = slices.Concat(sectorRemarks, a.left)
 	a.settings.MachineType = m.MachineTypeForNew(ctx)
 	return a, nil
@@ -143,10 +139,6 @@ func placeFor(ctx context.Context, m *member.Member, s *vm.Settings, r *apipb.Vm
 	}
 	if volume, err = provisioner.VolumeFor(m, r.Volume); err != nil {
 		return "", err
-	}
-	m.DB.View(func(st *pb.State) { err = cluster.Has(st, cluster.MachineFormat) })
-	if err != nil {
-		return "", connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	_, err = provision.CheckName(ctx, &provisioner.Node{Member: m}, requestFor(r, s.Name, volume))
 	return volume, err

@@ -3,31 +3,18 @@ package vmimport
 import (
 	"fmt"
 
-	"quorate/cluster"
-	pb "quorate/cluster/clusterpb"
-	"quorate/internal/catalog"
-	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/qemuimg"
 )
 
-// keepSectors gives the disks the sector sizes of their images, and returns what that changes or what cannot be kept.
-func keepSectors(view func(func(*pb.State)), s *vm.Settings, images []vm.Image) (left []string, err error) {
-	var tooEarly error
-	view(func(st *pb.State) { tooEarly = cluster.Has(st, cluster.VHDXFormat) })
+// keepSectors gives the disks the sector sizes of their images, and returns what that changes.
+func keepSectors(s *vm.Settings, images []vm.Image) (left []string) {
 	for at, img := range images {
-		switch sectors := img.Summarize().Sectors; {
-		case sectors.Physical == vm.SmallSector:
-		case tooEarly == nil:
+		if sectors := img.Summarize().Sectors; sectors.Physical != vm.SmallSector {
 			left = append(left, setSectors(s, at, sectors)...)
-		case sectors.Logical == vm.LargeSector:
-			return nil, rpcerr.Refused(catalog.LargeSectorsTooEarly.Err(img.Name, tooEarly))
-		default:
-			left = append(left, fmt.Sprintf("the physical sectors of %d bytes of %s: disks have 512 until `clusterctl cluster upgrade`",
-				sectors.Physical, img.Name))
 		}
 	}
-	return left, nil
+	return left
 }
 
 func setSectors(s *vm.Settings, at int, sectors qemuimg.Sectors) (left []string) {

@@ -7,7 +7,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/host/files/beneath"
@@ -61,7 +60,7 @@ func (s *source) Plan(ctx context.Context, to provision.Target) (plan provision.
 
 // Build implements provision.Source.
 func (s *source) Build(ctx context.Context, to provision.Target, commit func() error) (err error) {
-	root, settings := filepath.Dir(to.Folder), s.m.WithNewDevices(s.settings)
+	root, settings := filepath.Dir(to.Folder), s.settings.AsNew()
 	if s.fill != nil {
 		_, err = vm.ImportEmpty(ctx, root, settings, func(folder string, made vm.Settings) error {
 			if err := fill.Begin(ctx, s.m.DB, folder, made, s.fill); err != nil {
@@ -78,7 +77,7 @@ func (s *source) Build(ctx context.Context, to provision.Target, commit func() e
 }
 
 // checkEarlyImport returns an error if an imported VM cannot run before its disks are copied.
-func checkEarlyImport(ctx context.Context, m *member.Member, r *apipb.VmImportRequest, images []vm.Image) error {
+func checkEarlyImport(ctx context.Context, r *apipb.VmImportRequest, images []vm.Image) error {
 	if at := slices.IndexFunc(images, func(i vm.Image) bool { return i.Packed != nil }); at >= 0 {
 		return rpcerr.Refused(catalog.PackedImageCannotStart.Err(images[at].Name))
 	}
@@ -89,12 +88,7 @@ func checkEarlyImport(ctx context.Context, m *member.Member, r *apipb.VmImportRe
 			return rpcerr.Invalid(err)
 		}
 	}
-	var tooEarly error
-	m.DB.View(func(st *pb.State) { tooEarly = cluster.Has(st, cluster.VHDXFormat) })
-	if tooEarly != nil && slices.ContainsFunc(images, func(i vm.Image) bool { return i.Parents != nil }) {
-		return rpcerr.Refused(catalog.CannotRunFromFiles.Err(tooEarly))
-	}
-	return fill.Check(m.DB, r.Start.Bandwidth)
+	return fill.CheckBandwidth(r.Start.Bandwidth)
 }
 
 // describeFill sets where the VM's owner finds the images. It returns how many bytes they take.

@@ -125,5 +125,5 @@ func (s *source) read(ctx context.Context, files *importer, res *apipb.VmImportR
 	if r.Start == nil {
 		return nil
 	}
-	return cmp.Or(checkEarlyImport(ctx, s.m, r, s.images), s.m.CheckEarlyStart(s.settings.Name, s.settings, r.Place))
+	return cmp.Or(checkEarlyImport(ctx, r, s.images), s.m.CheckEarlyStart(s.settings.Name, s.settings, r.Place))
 }

@@ -12,7 +12,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -32,18 +31,14 @@ func (joined Membership) Current() *member.Member {
 	return m
 }
 
-// WithTasks returns this node's membership after a barrier, or an error if the database format has no tasks.
-func (joined Membership) WithTasks(ctx context.Context) (*member.Member, error) {
+// AfterBarrier returns this node's membership once its replica is current.
+func (joined Membership) AfterBarrier(ctx context.Context) (*member.Member, error) {
 	m, err := joined()
 	if err != nil {
 		return nil, err
 	}
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
-	}
-	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.TaskFormat) })
-	if err != nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return m, nil
 }

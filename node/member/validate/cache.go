@@ -51,8 +51,6 @@ func (r *run) checkCache(ctx context.Context, t tester) {
 	flushed, forced := t.try(ctx, "flush"), t.try(ctx, "fua")
 	answer := targetError("")
 	switch {
-	case isOlder(flushed):
-		c.Text += "; whether it can be flushed was not tested: " + ErrOlder.Error()
 	case errors.As(flushed, &answer):
 		c.Result = Failed
 		c.Text += ". It refuses to flush its cache (SYNCHRONIZE CACHE): " + oneLine(flushed)

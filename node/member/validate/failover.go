@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/rpcerr"
 )
 
 // slowTakeover is the LUN takeover time above which a failover is noticeably longer. A failover concurrently
@@ -39,11 +38,6 @@ func (r *run) checkFailover(ctx context.Context, t tester) {
 	defer r.add(c)
 	done, spared, err := r.takeOver(ctx, t)
 	if err != nil {
-		if isOlder(err) {
-			c.Result, c.Text = Warning, "the test could not be finished: "+ErrOlder.Error()
-			c.Advice = "Install the same version of Quorate on every node, and validate again."
-			return
-		}
 		t.lun.unfit = failCheck(c, err, "it cannot be taken over")
 		return
 	}
@@ -196,6 +190,3 @@ func (f *failover) unmark(ctx context.Context) error {
 func (r *run) joined() bool {
 	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.desc.GetJoined() })
 }
-
-// isOlder reports whether a step failed because the version of the node does not implement it.
-func isOlder(err error) bool { return rpcerr.HasReason(err, rpcerr.UnknownStep) }

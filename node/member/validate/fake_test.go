@@ -36,7 +36,7 @@ type fake struct {
 	slow  int64                   // µs of each read
 	most  uint32                  // the largest packet that its switch lets through
 	finds *apipb.SurveyResponse   // response to Survey
-	older bool                    // the node supports neither Survey nor the latest steps of ProbeLun
+	older bool                    // the node does not support Survey
 	hang  string                  // step in which the node hangs forever
 	gone  bool                    // the node is hung
 	deaf  bool                    // the node gets no gossip responses
@@ -186,9 +186,6 @@ func (f *fake) begin(ctx context.Context, q *apipb.ProbeLunRequest) error {
 	f.gone = f.gone || f.hang == q.Step
 	gone := f.gone
 	f.mu.Unlock()
-	if f.older && slices.Contains([]string{"fence", "mark", "check", "unmark", "flush", "fua", "log-in-as", "unmap"}, q.Step) {
-		return fmt.Errorf("probe %s: %q is not a step", q.Url, q.Step)
-	}
 	if gone {
 		<-ctx.Done()
 	}

@@ -37,11 +37,9 @@ func (r *run) checkLoad(ctx context.Context, l *lun) {
 		wg.Go(func() { results[i], faults[i] = t.step(ctx, n, &apipb.ProbeLunRequest{Step: "load"}) })
 	}
 	wg.Wait()
-	var fine, slow, failed, older []string
+	var fine, slow, failed []string
 	for i, n := range l.seen {
 		switch res, err := results[i], faults[i]; {
-		case isOlder(err):
-			older = append(older, n.Name+": "+ErrOlder.Error())
 		case err != nil:
 			failed = append(failed, oneLine(err))
 		case res.Conflict || len(res.LatencyUs) == 0:
@@ -55,7 +53,7 @@ func (r *run) checkLoad(ctx context.Context, l *lun) {
 			}
 		}
 	}
-	c.Result, c.Text = grade(Warning, append(slow, older...), strings.Join(fine, "; ")+cache(l.able))
+	c.Result, c.Text = grade(Warning, slow, strings.Join(fine, "; ")+cache(l.able))
 	if len(failed) > 0 {
 		c.Result, c.Text = Failed, "writes cannot be made durable: "+strings.Join(failed, "; ")
 		c.Advice = "Look for errors in the SAN's log. Do not use a LUN that refuses to flush its cache (SYNCHRONIZE CACHE): " +

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/rpcerr"
 )
 
 // checkSessions checks that each node can log in under the next node's iSCSI name. That is how a node ends the session
@@ -26,9 +25,6 @@ func (r *run) checkSessions(ctx context.Context, t tester) {
 			continue
 		}
 		_, err := t.step(ctx, n, &apipb.ProbeLunRequest{Step: "log-in-as", Initiator: next.desc.Initiator})
-		if rpcerr.HasReason(err, rpcerr.UnknownStep) {
-			continue
-		}
 		tested = true
 		if fromTarget, ok := errors.AsType[targetError](err); ok {
 			refused = append(refused, fmt.Sprintf("%s cannot log in under the iSCSI name of %s: %s", n.Name, next.Name, oneLine(fromTarget)))

@@ -22,8 +22,6 @@ func (r *run) checkUnmap(ctx context.Context, t tester) {
 		err = errors.Join(err, t.clean(ctx))
 	}
 	switch {
-	case isOlder(err):
-		c.Result, c.Text = Skipped, "not tested: "+ErrOlder.Error()
 	case err != nil:
 		c.Result, c.Text = Warning, "UNMAP could not be tested: "+oneLine(err)
 		c.Advice = "Look for errors in the SAN's log, and validate again. Only `clusterctl csv unmap` needs this command."

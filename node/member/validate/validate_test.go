@@ -93,7 +93,7 @@ var general = []finding{
 	}, "Programs", Warning, "on s2, qemu-img (needed to create disks of machines) does not work: permission denied", nil},
 	{
 		"an older version without a survey", func(_, b *fake) { b.older = true }, "Programs", Warning, "s2: its version of Quorate is too old",
-		[]string{"Time sources", "Name resolution", "Failover"},
+		[]string{"Time sources", "Name resolution"},
 	},
 	{
 		"noded does not run", func(_, b *fake) {

@@ -9,7 +9,6 @@ import (
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
-	"quorate/cluster/rules/evidence"
 	"quorate/cluster/rules/promise"
 	"quorate/internal/catalog"
 	"quorate/internal/message"
@@ -50,7 +49,7 @@ type Announcer struct {
 func (a *Announcer) Step(s *pb.State, now, wall time.Time) *pb.Command {
 	before := a.differs
 	a.differs = map[string]time.Time{}
-	if cluster.FormatOf(s) < evidence.Format || s.Cluster.Shutdown != nil || anyNode(s, isAway) {
+	if s.Cluster.Shutdown != nil || anyNode(s, isAway) {
 		return nil
 	}
 	hasLasted := func(id string) bool {

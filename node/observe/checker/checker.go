@@ -14,7 +14,6 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/rules/evidence"
 	"quorate/host/hardware"
@@ -94,7 +93,7 @@ func (c *checker) pass() {
 	leads := c.Leads()
 	c.m.DB.View(func(s *pb.State) {
 		self := s.Nodes[c.m.ID.NodeID]
-		if self.GetState() != pb.NodeState_NODE_STATE_UP || cluster.FormatOf(s) < evidence.Format {
+		if self.GetState() != pb.NodeState_NODE_STATE_UP {
 			return
 		}
 		if report := c.report(s, self); report != nil {

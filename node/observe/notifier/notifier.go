@@ -17,7 +17,6 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/rules/notify"
 	"quorate/node/localdb"
@@ -120,7 +119,7 @@ func (n *Notifier) serve(ctx context.Context, name string, id uint64) {
 				continue
 			}
 			failures, step.Progress.Failing = 0, ""
-			n.record(ctx, t, &pb.NotifyAdvance{Progress: step.Progress, Delivered: n.keepsOutcomes()})
+			n.record(ctx, t, &pb.NotifyAdvance{Progress: step.Progress, Delivered: true})
 		case step.Progress != nil:
 			n.record(ctx, t, &pb.NotifyAdvance{Progress: step.Progress})
 		default:
@@ -145,7 +144,7 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 	pause = min(pause<<min(failures-1, 10), maxRetry)
 	n.Log.Warn("a notification was not delivered", zap.String("target", t.Name), zap.Int("attempt", failures), zap.Duration("next", pause),
 		zap.Error(err))
-	if n.keepsOutcomes() && (t.Outcome.GetFault() != err.Error() || t.Outcome.Test) {
+	if t.Outcome.GetFault() != err.Error() || t.Outcome.Test {
 		tried := &pb.NotifyTried{Name: t.Name, Id: t.Id, Fault: err.Error()}
 		n.commit(ctx, &pb.Command{Kind: &pb.Command_NotifyTried{NotifyTried: tried}})
 	}
@@ -167,11 +166,6 @@ func (n *Notifier) backOff(ctx context.Context, name string, pause time.Duration
 			accepted = last.GetTest() && last.Fault == ""
 		})
 	}
-}
-
-func (n *Notifier) keepsOutcomes() (keeps bool) {
-	n.DB.View(func(s *pb.State) { keeps = cluster.FormatOf(s) >= cluster.IncidentFormat })
-	return keeps
 }
 
 // record commits a target's delivery progress. That is refused if another leader has recorded progress.

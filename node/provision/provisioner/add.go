@@ -10,7 +10,6 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
 	"quorate/node/agent"
-	"quorate/node/member"
 	"quorate/node/provision"
 	"quorate/node/provision/quota"
 	"quorate/resources/vm"
@@ -28,7 +27,7 @@ func (n *Node) Add(ctx context.Context, name, volume string, checkpoints *pb.Che
 		return err
 	}
 	quota.Joins(ctx, name)
-	add := &pb.GroupAdd{Uuid: UUIDForEvents(n.Member, settings), Checkpoints: checkpoints, Group: &pb.Group{
+	add := &pb.GroupAdd{Uuid: settings.UUID, Checkpoints: checkpoints, Group: &pb.Group{
 		Name: name, Type: cluster.TypeVM, Volume: volume, Folder: name, MemoryMib: uint64(settings.MemoryMiB),
 		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings), DiskVolumes: n.Agent.DiskVolumes(settings),
 	}}
@@ -67,14 +66,4 @@ func (n *Node) checkAddable(ctx context.Context, name, folder string) (settings 
 		return settings, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	return settings, n.Agent.FilesAllowed(vm.Place{Settings: settings, Folder: folder})
-}
-
-// UUIDForEvents returns the UUID of a VM, if the format of the database has it in events.
-func UUIDForEvents(m *member.Member, settings vm.Settings) (uuid string) {
-	m.DB.View(func(s *pb.State) {
-		if cluster.FormatOf(s) >= cluster.IdentityFormat {
-			uuid = settings.UUID
-		}
-	})
-	return uuid
 }

@@ -55,7 +55,7 @@ func lastSettings(ctx context.Context, m *member.Member, name string) vm.Setting
 // RemoveGroup removes a VM or a group from the cluster. Its files stay.
 func RemoveGroup(ctx context.Context, m *member.Member, name string, discardState bool) error {
 	gone := m.ResourcesOf(name, "")
-	remove := &pb.GroupRemove{Name: name, DiscardState: discardState, Uuid: UUIDForEvents(m, lastSettings(ctx, m, name))}
+	remove := &pb.GroupRemove{Name: name, DiscardState: discardState, Uuid: lastSettings(ctx, m, name).UUID}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: remove}}); err != nil {
 		return err
 	}

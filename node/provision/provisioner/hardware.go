@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
@@ -16,14 +15,8 @@ import (
 	"quorate/resources/vm/vmsetting"
 )
 
-// HardwareOf converts the hardware settings of a new VM. Older nodes can run only VMs without such settings.
+// HardwareOf converts the hardware settings of a new VM. It refuses those that the format of the database lacks.
 func HardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
-	if err := cluster.Has(s, cluster.MachineFormat); err != nil {
-		if r == nil || proto.Size(r) == 0 {
-			return vm.Hardware{Legacy: true}, nil
-		}
-		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
-	}
 	requested := vmsetting.Read(r)
 	if err := cluster.Has(s, requested.Since()); err != nil {
 		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -39,7 +32,7 @@ func HardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
 		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
 		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()), Requested: requested,
-		NewDevices: cluster.FormatOf(s) >= cluster.DevicesFormat, Serials: cluster.FormatOf(s) >= cluster.SerialFormat,
+		NewDevices: true, Serials: true,
 	}, nil
 }
 

@@ -2,11 +2,9 @@ package provisioner
 
 import (
 	"cmp"
-	"errors"
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/resources/vm"
 	"quorate/resources/vm/cloudinit"
@@ -31,13 +29,8 @@ func writeSeed(c cloudinit.Config, path string, s vm.Settings) error {
 	return c.Write(path, s.UUID, mac)
 }
 
-// checkSeed rejects an invalid cloud-init configuration before anything is created. second is true if the
-// image goes into the second CD drive.
-func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error {
-	if second && format < cluster.MachineFormat {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the cloud-init image needs a second CD drive, "+
-			"which nodes of an earlier version do not have: upgrade them, then run `clusterctl cluster upgrade`"))
-	}
+// checkSeed rejects an invalid cloud-init configuration before anything is created.
+func checkSeed(c cloudinit.Config, cards int) error {
 	if err := c.Check(cards); err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
@@ -45,16 +38,16 @@ func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error 
 }
 
 // Seed returns a function that writes the requested cloud-init image, or nil if the request has none.
-func Seed(r *apipb.VmCreateRequest, format uint32) (func(string, vm.Settings) error, error) {
+func Seed(r *apipb.VmCreateRequest) (func(string, vm.Settings) error, error) {
 	conf := cloudConfig(r.CloudInit)
 	if conf.Empty() {
 		return nil, nil
 	}
-	return func(path string, s vm.Settings) error { return writeSeed(conf, path, s) }, checkSeed(conf, len(r.Networks), r.Iso != "", format)
+	return func(path string, s vm.Settings) error { return writeSeed(conf, path, s) }, checkSeed(conf, len(r.Networks))
 }
 
 // SeedOfClone is like Seed for a clone. User data and keys default to those in the source VM's image.
-func SeedOfClone(r *apipb.VmCloneRequest, s vm.Settings, format uint32) (func(path, old string, s vm.Settings) error, error) {
+func SeedOfClone(r *apipb.VmCloneRequest, s vm.Settings) (func(path, old string, s vm.Settings) error, error) {
 	conf := cloudConfig(r.CloudInit)
 	if conf.Empty() && !s.Seeded() {
 		return nil, nil
@@ -73,5 +66,5 @@ func SeedOfClone(r *apipb.VmCloneRequest, s vm.Settings, format uint32) (func(pa
 			}
 		}
 		return writeSeed(conf, path, s)
-	}, checkSeed(conf, len(s.Networks), s.ISO != "" && !s.Seeded(), format)
+	}, checkSeed(conf, len(s.Networks))
 }

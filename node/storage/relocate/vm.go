@@ -17,7 +17,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -125,11 +124,7 @@ func (r VM) command(ctx context.Context, m *member.Member) (*pb.StorageMoveStart
 		}
 		return start, nil
 	}
-	m.DB.View(func(s *pb.State) {
-		if _, err = member.VolumeFor(s, r.To); err == nil {
-			err = needsFormat(s)
-		}
-	})
+	m.DB.View(func(s *pb.State) { _, err = member.VolumeFor(s, r.To) })
 	if err != nil {
 		return nil, err
 	}
@@ -164,13 +159,6 @@ func absolute(folder, path string) string {
 	return filepath.Join(folder, path)
 }
 
-func needsFormat(s *pb.State) error {
-	if err := cluster.Has(s, cluster.RemovalFormat); err != nil {
-		return rpcerr.Refused(err)
-	}
-	return nil
-}
-
 // checkUsable returns why this node cannot move files to or from these volumes.
 func checkUsable(m *member.Member, volumes ...string) (err error) {
 	m.Agent.ViewAfterHandovers(func(s *pb.State) {
@@ -189,7 +177,6 @@ func checkUsable(m *member.Member, volumes ...string) (err error) {
 				return
 			}
 		}
-		err = needsFormat(s)
 	})
 	return err
 }

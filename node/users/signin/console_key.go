@@ -32,7 +32,7 @@ func (s *Service) ConsoleKey() (seed []byte) {
 }
 
 func isBeingFounded(state *pb.State) bool {
-	return state.ConsoleKey == nil && len(state.Nodes) <= 1 && cluster.FormatOf(state) >= cluster.SignInFormat
+	return state.ConsoleKey == nil && len(state.Nodes) <= 1
 }
 
 // InstalledCertificate returns the certificate that an owner has installed, or an empty pair.

@@ -31,10 +31,9 @@ func (s *Service) recordPeriodically(m *member.Member) {
 	}
 }
 
-// canRecord reports whether the database takes the commands of cluster.SignInFormat now.
-func canRecord(m *member.Member) (can bool) {
-	m.DB.View(func(s *pb.State) { can = cluster.FormatOf(s) >= cluster.SignInFormat })
-	return can && hasQuorum(m)
+// canRecord reports whether the database takes commands now.
+func canRecord(m *member.Member) bool {
+	return m.DB.CheckUpgraded() == nil && hasQuorum(m)
 }
 
 // Record commits the sessions, sign-outs and wrong codes that only this node knows, if that is possible now.

@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// wrongCodes counts the wrong codes that the database does not have yet. Without quorum, and before cluster.SignInFormat, a
+// wrongCodes counts the wrong codes that the database does not have yet. Without quorum, a
 // node locks a second factor by this count alone. Only a caller who knows the password can add to it.
 type wrongCodes struct {
 	mu  sync.Mutex

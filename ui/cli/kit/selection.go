@@ -54,15 +54,6 @@ func (s *Selection) Matches(g *apipb.GroupInfo) bool {
 	return cluster.HasTag(g.Tags, Map(s.Tags, strings.TrimSpace))
 }
 
-// CheckFormat explains why no VM has a tag in a cluster that was not upgraded yet.
-func (s *Selection) CheckFormat(status *apipb.StatusResponse) error {
-	if format := status.Cluster.GetFormat(); len(s.Tags) > 0 && format < cluster.TagFormat {
-		return NewStatusError(client.ExitRefused, fmt.Sprintf(
-			"--tag needs format %d of the database, which has format %d: see `clusterctl cluster upgrade`", cluster.TagFormat, format))
-	}
-	return nil
-}
-
 // ChosenVM is a VM of a selection. named is false if only a tag has selected it.
 type ChosenVM struct {
 	*apipb.GroupInfo
@@ -74,9 +65,6 @@ type ChosenVM struct {
 func (s *Selection) Choose(ctx context.Context, a *App, cl *client.Client, names []string) (chosen []ChosenVM, err error) {
 	status, err := a.FetchStatus(ctx, cl)
 	if err != nil {
-		return nil, err
-	}
-	if err := s.CheckFormat(status); err != nil {
 		return nil, err
 	}
 	for _, tag := range s.Tags {

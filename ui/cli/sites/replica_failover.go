@@ -102,7 +102,6 @@ func (c *cmdReplicaFailover) confirm(ctx context.Context, cl *client.Client, vms
 		c.req.Machine = name
 		res, err := cl.Failovers.ReplicaFailoverCheck(ctx, connect.NewRequest(&c.req))
 		switch {
-		case connect.CodeOf(err) == connect.CodeUnimplemented: // the node runs an older version
 		case err != nil && len(vms) == 1:
 			return err
 		case err != nil: // one VM does not hold up the others

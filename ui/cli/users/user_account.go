@@ -105,12 +105,9 @@ func (c *cmdUserAdd) addAccount(ctx context.Context, cl *client.Client, name str
 	return nil
 }
 
-// listAccounts returns no accounts for a node of an older release.
 func listAccounts(ctx context.Context, cl *client.Client) ([]*apipb.AccountInfo, error) {
 	res, err := cl.Accounts.AccountList(ctx, connect.NewRequest(&apipb.AccountListRequest{}))
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return res.Msg.Accounts, nil

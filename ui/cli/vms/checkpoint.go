@@ -227,9 +227,6 @@ func (c *cmdCheckpointRevert) confirm(ctx context.Context, cl *client.Client) er
 	text := "The power of " + kit.Sanitize(c.req.Name) + " will be cut, and the data written since its latest checkpoint will be "
 	res, err := cl.Cluster.CheckpointRevertCheck(ctx, connect.NewRequest(&c.req))
 	switch {
-	// the node runs an older version, which would ignore --without-memory
-	case connect.CodeOf(err) == connect.CodeUnimplemented && !c.req.WithoutMemory:
-		text += "lost.\n"
 	case err != nil || c.yes:
 		return err
 	case res.Msg.TrashKeepMs == 0:

@@ -35,9 +35,6 @@ func (c *cmdVMList) run(ctx context.Context, cl *client.Client, _ []string) erro
 	if err != nil {
 		return err
 	}
-	if err := c.CheckFormat(s); err != nil {
-		return err
-	}
 	var machines []*apipb.GroupInfo
 	for _, g := range s.Groups {
 		if g.Type == kit.TypeVM && (len(c.Tags) == 0 || c.Matches(g)) {
