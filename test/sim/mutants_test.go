@@ -57,7 +57,7 @@ var mutants = []struct {
 	{"lease from the storage not waited for", "isolated node is fenced now", 3, 1, "a fence waits until a revoked lease has ended"},
 	{"forced quorum revokes no lease", "quorum is forced beside it", 3, 1, "no VM continues on an old lease after a forced quorum"},
 	{"VM leaves a silent node", "isolation lasts", 3, 1, "a VM changes its owner only after a fence"},
-	{"gone before its writes", "", 0, 930102, "a VM whose noded has crashed leaves its node only when its writes have ended"},
+	{"gone before its writes", "noded crashes while writes linger", 3, 1, "a VM leaves its node only when its writes have ended"},
 	{"append without flush", "disks", 0, 1, "what was acknowledged is durable"},
 	{"header before area", "disks", 0, 1, "a log turns to a new area only when that is durable"},
 	{"window skipped", "witness", 2, 4, "a host is fenced only when its block was unchanged for a whole window"},

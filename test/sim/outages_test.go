@@ -35,6 +35,17 @@ var outageScripts = map[string]func(o *stagedOutage){
 		o.after(6*time.Second, o.owner.powerOff)
 		o.after(15*time.Second, o.expectTakenOver)
 	},
+	"noded crashes while writes linger": func(o *stagedOutage) {
+		volume := o.w.luns["naa."+o.vm().Volume]
+		o.after(0, func() { o.w.faults.calmed, volume.lingers = false, true })
+		o.after(time.Second, o.owner.killNoded, o.owner.startNoded, func() {
+			o.w.faults.calmed, volume.lingers = true, false
+			o.owner.pathLost[volume] = true // so the next noded cannot end those writes yet
+			o.propose("drains "+o.owner.name, &pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: o.owner.id}}})
+		})
+		o.after(3*time.Second, func() { o.owner.pathLost[volume] = false })
+		o.after(time.Minute, o.expectTakenOver)
+	},
 	"isolation ends in time": func(o *stagedOutage) {
 		o.w.setPorts(o.owner, false, true)
 		o.after(o.w.profile.IsolationWait()-10*time.Second, o.expectRunning, func() { o.setAllPorts(true, true) })
