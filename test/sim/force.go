@@ -236,7 +236,8 @@ func (f *faults) disaster(x fault) (string, func()) {
 		over, f.struck = true, false
 		w.witness.down, w.server.down = false, false
 		for i, o := range lost {
-			if w.incarnation != before && (x.b+i)%5 == 0 {
+			// After a second disaster, the node that was forced may be the only one that has the incarnation.
+			if w.incarnation != before && (x.b+i)%5 == 0 && o != w.forcedOn {
 				w.gone(o)
 				continue
 			}

@@ -64,7 +64,9 @@ func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.Sta
 		w.fail("force", "%s begins incarnation %d after %d", n.name, s.Cluster.Incarnation, before)
 	}
 	w.done.Forced++
-	w.incarnation = max(w.incarnation, s.Cluster.Incarnation)
+	if s.Cluster.Incarnation > w.incarnation {
+		w.incarnation, w.forcedOn = s.Cluster.Incarnation, n
+	}
 	w.checks.history.begins(s)
 	w.e.after(20*time.Second, nil, func() { w.removeLeftOut(s) })
 }

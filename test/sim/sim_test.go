@@ -15,7 +15,7 @@ import (
 const fixed, fixedInAll = 4, 12
 
 // found lists the seeds that have exposed bugs before.
-var found = []uint64{1795530901471301803, 1798875647247615, 1798879156424325, 930008, 930102, 950052}
+var found = []uint64{1795530901471301803, 1798875647247615, 1798879156424325, 930008, 930102, 950052, 950298}
 
 // check runs a seed and reports any violation, with the shortest event log that reproduces it.
 func check(t *testing.T, opt Options) Result {

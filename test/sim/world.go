@@ -213,7 +213,9 @@ type world struct {
 	folder  string // the initial directory of a share witness
 	folders int    // number of witness directories created
 	// incarnation is the cluster's newest incarnation.
-	incarnation  uint64
+	incarnation uint64
+	// forcedOn is the node on which that incarnation began, or nil.
+	forcedOn     *node
 	incarnations map[uint64]uint64 // each has a number
 	volumes      []*lun            // in the order of their names
 	luns         map[string]*lun
