@@ -19,8 +19,8 @@ const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 // promised matches apidiff's reports about the packages that the manual shows. All others may change.
 var promised = regexp.MustCompile(`^- (package quorate/|\./)cluster/(client|api/apipb)[.:]`)
 
-// reworded matches a text that has changed, which breaks no user.
-var reworded = regexp.MustCompile(`: value changed from "`)
+// harmless matches the changes that break no user: a reworded text, and a type that has left a folder which no user could import.
+var harmless = regexp.MustCompile(`: value changed from "|quorate/internal/netplan/\S+ to [^/]*quorate/host/network/netplan/`)
 
 func TestExportedNamesAreKept(t *testing.T) {
 	release.Resolve(t, release.First)
@@ -38,7 +38,7 @@ func TestExportedNamesAreKept(t *testing.T) {
 			t.Errorf("apidiff does not report that cluster.Format has changed since %.8s, so it compares nothing:\n%s", hash, report)
 		}
 		for line := range strings.Lines(report) {
-			if line = strings.TrimSpace(line); promised.MatchString(line) && !reworded.MatchString(line) {
+			if line = strings.TrimSpace(line); promised.MatchString(line) && !harmless.MatchString(line) {
 				t.Errorf("incompatible with %.8s: %s", hash, line[2:])
 			}
 		}

@@ -26,6 +26,7 @@ var remedies = map[string]remedy{
 	"backup status":               {page: "/backups"},
 	"backup target add DIRECTORY": {page: "/backups"},
 	"cluster upgrade":             {page: "/settings"},
+	"cluster show":                {page: "/settings"},
 	"console certificate show":    {page: "/settings"},
 	"ups show":                    {page: "/settings"},
 	"server set":                  {page: "/settings"},
