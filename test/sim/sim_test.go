@@ -57,7 +57,7 @@ func TestSeeds(t *testing.T) {
 	runs = append(runs, Options{Seed: 4, Theme: "disasters"}, Options{Seed: 9, Theme: "disasters"}, Options{Seed: 1, Theme: "saves"},
 		Options{Seed: 2, Theme: "saves"}, Options{Seed: 1, Theme: "drains"}, Options{Seed: 2, Theme: "drains"}, Options{
 			Seed: 1, Theme: "policies",
-		}, Options{Seed: 32, Theme: "policies"}, Options{Seed: 44, Theme: "policies"}, Options{Seed: 57, Theme: "balance"}, Options{
+		}, Options{Seed: 32, Theme: "policies"}, Options{Seed: 6, Theme: "policies"}, Options{Seed: 57, Theme: "balance"}, Options{
 			Seed: 60, Theme: "balance",
 		}, Options{Seed: 2, Theme: "roles"}, Options{Seed: 3, Theme: "roles"}, Options{Seed: 3, Theme: "reserve"},
 		Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"},
