@@ -62,7 +62,7 @@ func (n *Node) Commit(ctx context.Context) error {
 
 // Adopt implements provision.Node.
 func (n *Node) Adopt(ctx context.Context, name string) error {
-	_, err := n.Member.Agent.Checkpoints.Adopt(ctx, name, n.Agent.HomeOf(name))
+	_, err := n.Agent.Checkpoints.Adopt(ctx, name, n.Agent.HomeOf(name))
 	return err
 }
 

@@ -87,7 +87,7 @@ func (n *Node) Displace(old provision.Target) (cleanUp func(context.Context) err
 
 // Checkpoints implements provision.Node.
 func (n *Node) Checkpoints(ctx context.Context, folder string) (*pb.Checkpoints, error) {
-	return n.Member.Agent.Checkpoints.Folders.Index(ctx, folder)
+	return n.Agent.Checkpoints.Folders.Index(ctx, folder)
 }
 
 // PinOrigin implements provision.Node.
