@@ -97,7 +97,7 @@ var mutants = []struct {
 	{"retention by name", "replicas", 0, 1, "a schedule expires only the points of the VM that it has backed up, not those of a namesake"},
 	{"standby copy is backed up", "replicas", 0, 1, "the copy that a site failover leaves behind is not backed up"},
 	{"site failover ignored", "replicas", 0, 1, "a site gives a VM up when it hears that the peer has taken it over"},
-	{"log of another incarnation", "disasters", 7, 3, "a witness never goes on from the log of another incarnation"},
+	{"log of another incarnation", "disasters", 7, 22, "a witness never goes on from the log of another incarnation"},
 	{"format ahead of a node", "members", 0, 19, "the database moves on to a format only when every node can it"},
 	{"state used twice", "saves", 0, 1, "a saved state is used up by a commit before a process runs by it"},
 	{"top is used before it is committed", "checkpoints", 0, 1, "a machine writes to a new layer only when the database has it"},
@@ -111,7 +111,7 @@ var mutants = []struct {
 	{"drained before it is empty", "drains", 0, 1, "a node is stated to be drained when nothing is left there"},
 	{"balanced again at once", "balance", 0, 11, "no machine moves twice within an hour for the load of nodes"},
 	{"reserve given away", "reserve", 0, 1, "no start takes the room that is kept for the loss of nodes"},
-	{"verdict forgets files", "verdict", 0, 12, "in a healthy cluster, each VM has another node with its files"},
+	{"verdict forgets files", "verdict", 0, 23, "in a healthy cluster, each VM has another node with its files"},
 	{"lost LUN waited for", "LUN of a volume", 0, 1, "a LUN that no node reaches holds up only who needs it"},
 	{"leader removed", "members", 0, 1, "rule 7: the leader is neither removed nor demoted"},
 }
