@@ -1,7 +1,7 @@
 // Command noded serves a node's volumes and holds its lease.
 //
 // It reads its flags and configuration, and runs node/noded until it receives a signal to stop. The
-// service manager starts it, and clusterd controls it. It makes no decisions; see package keeper.
+// service manager starts it, and clusterd controls it. It makes no decisions; see package node/noded.
 //
 // `noded hold` is a second process of the same program. noded starts it, and it outlives noded: it keeps the
 // mounts alive while noded is not running. On SIGHUP, noded re-executes the binary at the path from which it

@@ -142,7 +142,7 @@ func (p *process) ended(code int) {
 }
 
 // TestReplaced checks that on SIGHUP noded re-executes the binary at its path with the same process ID, and
-// later exits cleanly. Package keeper tests the state that survives.
+// later exits cleanly. Package node/noded tests the state that survives.
 func TestReplaced(t *testing.T) {
 	p := start(t)
 	p.waitForLog("noded is running", 1)

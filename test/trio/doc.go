@@ -4,7 +4,7 @@
 //
 // Everything outside clusterd is faked:
 //
-//   - noded is a keepertest.Noded, which requests its lease from the real nodes.
+//   - noded is a nodedtest.Noded, which requests its lease from the real nodes.
 //   - The SAN is a directory that all nodes share, with the cluster's only volume.
 //   - VMs are in-memory fakes (machine.go). They start, run and stop, but cannot be migrated or saved.
 //

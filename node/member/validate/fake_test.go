@@ -160,13 +160,13 @@ func (f *fake) ReachGossip(ctx context.Context, addrs []string) ([]*apipb.Reache
 
 func (f *fake) Survey(context.Context, []string) (*apipb.SurveyResponse, error) {
 	if f.older {
-		return nil, ErrOlder
+		return nil, errors.ErrUnsupported
 	}
 	return f.finds, nil
 }
 
 func (*fake) ProbeVLANs(context.Context, *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error) {
-	return nil, ErrOlder
+	return nil, errors.ErrUnsupported
 }
 
 func keysOf(have disk.Reservations) (out []uint64) {

@@ -2,7 +2,6 @@ package validate
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,9 +10,6 @@ import (
 
 	"quorate/cluster/api/apipb"
 )
-
-// ErrOlder means that a node's version does not know a request.
-var ErrOlder = errors.New("its version of Quorate is too old to report this")
 
 // surveys holds the nodes' responses, and the errors of the nodes that did not respond.
 type surveys struct {

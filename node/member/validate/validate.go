@@ -51,9 +51,9 @@ type Node interface {
 	// ReachGossip tests whether other nodes respond to gossip, which uses UDP.
 	ReachGossip(ctx context.Context, addresses []string) ([]*apipb.Reached, error)
 	// Survey resolves the names of hosts, at most MaxReach at once, and reports the time source and the
-	// installed programs. The error is ErrOlder if the version of the node cannot do it.
+	// installed programs.
 	Survey(ctx context.Context, hosts []string) (*apipb.SurveyResponse, error)
-	// ProbeVLANs sends and receives tagged frames. The error is ErrOlder if the version of the node cannot do it.
+	// ProbeVLANs sends and receives tagged frames.
 	ProbeVLANs(ctx context.Context, r *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error)
 }
 

@@ -92,7 +92,7 @@ var general = []finding{
 		b.finds.Programs[0].Fault = "permission denied"
 	}, "Programs", Warning, "on s2, qemu-img (needed to create disks of machines) does not work: permission denied", nil},
 	{
-		"an older version without a survey", func(_, b *fake) { b.older = true }, "Programs", Warning, "s2: its version of Quorate is too old",
+		"a node whose survey fails", func(_, b *fake) { b.older = true }, "Programs", Warning, "s2: unsupported operation",
 		[]string{"Time sources", "Name resolution"},
 	},
 	{

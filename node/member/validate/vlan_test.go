@@ -2,6 +2,7 @@ package validate
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ type switched struct {
 
 func (s switched) ProbeVLANs(_ context.Context, r *apipb.ProbeVlansRequest) (*apipb.ProbeVlansResponse, error) {
 	if s.older {
-		return nil, ErrOlder
+		return nil, errors.ErrUnsupported
 	}
 	res := &apipb.ProbeVlansResponse{}
 	for _, port := range slices.Sorted(maps.Keys(s.ports)) {
@@ -123,7 +124,7 @@ func TestVLANCheckNamesTheSwitchPort(t *testing.T) {
 			dmz, good, change(func(p *apipb.ProbedInterface) { p.Error = "it has no link" }),
 			Warning, "s2's eth0 was not tested: it has no link",
 		},
-		{dmz, bad, func(s *switched) { s.older = true }, Warning, "s2 was not tested: its version"},
+		{dmz, bad, func(s *switched) { s.older = true }, Warning, "s2 was not tested: unsupported"},
 		{dmz, good, bridge(&apipb.SurveyedBridge{Name: "br0"}), Failed, "VLAN 42 cannot be used on s2, whose bridge br0"},
 		{
 			plain, bad, bridge(&apipb.SurveyedBridge{Name: "br0", VlanFiltering: true, GuestVlans: []uint32{7}}),

@@ -3,7 +3,7 @@
 //
 // The holder owns the kernel's ends of the mounts (/dev/fuse, passed over a unix socket), the state that the
 // next noded needs, and the expiry times of the node's leases. `noded hold` runs it; noded starts that process
-// and leaves it running. Package keeper is its only client. When the leader's lease has expired and
+// and leaves it running. Package noded is its only client. When the leader's lease has expired and
 // noded is absent or hung, it stops the node's services, and it freezes the VMs when their leases have
 // expired too, as noded would have done. A node without noded is thus harmless, as the other nodes assume.
 // It kills the VMs only if a directory volume shows that the node was fenced, to free their locks there.
