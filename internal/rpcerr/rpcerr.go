@@ -4,7 +4,6 @@ package rpcerr
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"connectrpc.com/connect"
 )
@@ -36,21 +35,10 @@ func NotFoundf(format string, a ...any) error {
 // Reason identifies the cause of an error more precisely than its code, so that no caller depends on its message.
 type Reason string
 
-// The reasons that callers act on.
-const (
-	// NoLUN means that the SAN reports that a LUN does not exist.
-	NoLUN Reason = "no-lun"
-	// UnknownStep means that a node's version does not implement a step of the LUN probe.
-	UnknownStep Reason = "unknown-step"
-)
+// NoLUN means that the SAN reports that a LUN does not exist.
+const NoLUN Reason = "no-lun"
 
 const reasonHeader = "Quorate-Reason"
-
-// releasedMessages has the fixed texts by which releases up to 31bb8fc5, which send no reason, report each cause.
-var releasedMessages = map[Reason]string{
-	NoLUN:       "the SAN says that this LUN does not exist",
-	UnknownStep: "is not a step",
-}
 
 // WithReason returns an error with a code and a reason, both of which reach the caller.
 func WithReason(code connect.Code, reason Reason, err error) error {
@@ -61,10 +49,8 @@ func WithReason(code connect.Code, reason Reason, err error) error {
 
 // HasReason reports whether a call failed for the reason.
 func HasReason(err error, reason Reason) bool {
-	if coded, ok := errors.AsType[*connect.Error](err); ok && reasonOf(coded) != "" {
-		return reasonOf(coded) == string(reason)
-	}
-	return err != nil && strings.Contains(err.Error(), releasedMessages[reason])
+	coded, ok := errors.AsType[*connect.Error](err)
+	return ok && reasonOf(coded) == string(reason)
 }
 
 // reasonOf reads from a copy, because Meta writes to an error that has no metadata, and concurrent calls may return the same one.

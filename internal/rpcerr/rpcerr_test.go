@@ -13,12 +13,11 @@ import (
 
 // overTheWire returns the error that a client receives if the handler returns sent.
 func overTheWire(t *testing.T, sent error) error {
-	server := httptest.NewServer(connect.NewUnaryHandler("/test/Call",
+	server := httptest.NewTestServer(t, connect.NewUnaryHandler("/test/Call",
 		func(context.Context, *connect.Request[emptypb.Empty]) (*connect.Response[emptypb.Empty], error) {
 			return nil, sent
 		}))
-	defer server.Close()
-	client := connect.NewClient[emptypb.Empty, emptypb.Empty](server.Client(), server.URL+"/test/Call")
+	client := connect.NewClient[emptypb.Empty, emptypb.Empty](server.Client(), "http://s2/test/Call")
 	_, err := client.CallUnary(t.Context(), connect.NewRequest(&emptypb.Empty{}))
 	return fmt.Errorf("s2: %w", err)
 }
@@ -27,19 +26,15 @@ func TestReasonReachesTheCaller(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		sent error
-		want Reason
+		want bool
 	}{
-		{"any message", WithReason(connect.CodeUnavailable, NoLUN, errors.New("reworded")), NoLUN},
-		{"the message of another reason", WithReason(connect.CodeUnavailable, NoLUN, errors.New("is not a step")), NoLUN},
-		{"a released clusterd", errors.New(`probe x: "load" is not a step; the steps are close`), UnknownStep},
-		{"a released noded", errors.New("the SAN says that this LUN does not exist: it was deleted"), NoLUN},
-		{"no reason", Refusedf("the path is lost"), ""},
+		{"any message", WithReason(connect.CodeUnavailable, NoLUN, errors.New("reworded")), true},
+		{"another reason", WithReason(connect.CodeUnavailable, "other", errors.New("reworded")), false},
+		{"no reason", Refusedf("the path is lost"), false},
 	} {
 		err := overTheWire(t, c.sent)
-		for _, reason := range []Reason{NoLUN, UnknownStep} {
-			if got := HasReason(err, reason); got != (reason == c.want) {
-				t.Errorf("%s: HasReason(%v, %s) = %v, want %v", c.name, err, reason, got, !got)
-			}
+		if got := HasReason(err, NoLUN); got != c.want {
+			t.Errorf("%s: HasReason(%v, NoLUN) = %v, want %v", c.name, err, got, c.want)
 		}
 	}
 }

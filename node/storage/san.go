@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 
 	"connectrpc.com/connect"
 
@@ -10,7 +9,6 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/host/disk/iscsi"
 	"quorate/host/disk/san"
-	"quorate/internal/rpcerr"
 	"quorate/node/member"
 )
 
@@ -93,9 +91,6 @@ func (h *Handlers) ProbeLun(
 		URL: r.Msg.Url, Step: r.Msg.Step, Key: r.Msg.Key, Victim: r.Msg.Victim, Type: uint8(r.Msg.Type), Session: r.Msg.Session,
 		Initiator: r.Msg.Initiator,
 	})
-	if errors.Is(err, san.ErrUnknownStep) {
-		return nil, rpcerr.WithReason(connect.CodeUnimplemented, rpcerr.UnknownStep, err)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -104,15 +104,12 @@ type probe struct {
 	log   *zap.Logger
 }
 
-// ErrUnknownStep means that Probe does not implement the step. Releases up to 31bb8fc5 recognize it by its text.
-var ErrUnknownStep = errors.New("is not a step")
-
 // Probe runs one step of a test on a LUN. The steps of one session share a login. ProbeIdle after the last
 // step, the session's key is unregistered and the login is closed.
 func (s *San) Probe(ctx context.Context, r ProbeRequest) (ProbeResult, error) {
 	step, ok := steps[r.Step]
 	if !ok {
-		return ProbeResult{}, fmt.Errorf("probe %s: %q %w; the steps are %s", r.URL, r.Step, ErrUnknownStep, strings.Join(stepNames(), ", "))
+		return ProbeResult{}, fmt.Errorf("probe %s: %q is not a step; the steps are %s", r.URL, r.Step, strings.Join(stepNames(), ", "))
 	}
 	if r.Session == "" || len(r.Session) > 128 {
 		return ProbeResult{}, fmt.Errorf("probe %s: the session's name %q must have 1 to 128 bytes", r.URL, r.Session)
