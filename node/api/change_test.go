@@ -98,7 +98,7 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 func TestRefusedChangeChangesNothing(t *testing.T) {
 	r := newMediaRig(t)
 	if _, err := vm.Create(t.Context(), filepath.Join(r.storage, "Volume2"),
-		vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}}); err != nil {
+		vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20}); err != nil {
 		t.Fatal(err)
 	}
 	folder := filepath.Join(r.storage, "Volume2/web")

@@ -33,9 +33,9 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 		t.Errorf("settings with explicit hardware = %+v, Validate() = %v; want valid settings with BIOS, SCSI and virtio, "+
 			"without Secure Boot or TPM", s, s.Validate())
 	}
-	spec.Hardware = Hardware{Legacy: true}
-	if s = spec.settings(); s.slotted() || s.Validate() != nil {
-		t.Errorf("settings with legacy hardware = %+v, want valid settings without slots", s)
+	spec.Hardware = Hardware{}
+	if s = spec.settings().OfFirstRelease(); s.slotted() || s.Validate() != nil {
+		t.Errorf("settings of the first release = %+v, want valid settings without slots", s)
 	}
 }
 

@@ -75,8 +75,6 @@ type Hardware struct {
 	// OnShutdown, Description and Tags are as in Settings.
 	OnShutdown, Description string
 	Tags                    []string
-	// Legacy creates a VM as the first release did: its devices have no slots. Tests of such VMs use it.
-	Legacy bool
 	// NewDevices adds the devices of Settings.WithNewDevices.
 	NewDevices bool
 	// Serials gives the disks serial numbers.
@@ -115,9 +113,6 @@ func (h Hardware) applyTo(s Settings) Settings {
 	s.Description = h.Description
 	s.Tags = h.Tags
 	s.MaxMemoryMiB, s.MaxCPUs = h.MaxMemoryMiB, h.MaxCPUs
-	if h.Legacy {
-		return s
-	}
 	s = s.WithNewStopTime()
 	if h.NewDevices {
 		s = s.WithNewDevices()

@@ -244,12 +244,18 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
 	root, h := t.TempDir(), newHost(t, runDir(t))
-	s, err := vm.Create(t.Context(), root,
-		vm.Spec{Name: "sql01", MemoryMiB: 64, CPUs: 2, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}})
+	s, err := vm.Create(t.Context(), root, vm.Spec{Name: "sql01", MemoryMiB: 64, CPUs: 2, DiskSize: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := lab{settings: s, folder: filepath.Join(root, "sql01")}
+	l := lab{settings: s.OfFirstRelease(), folder: filepath.Join(root, "sql01")}
+	text, err := l.settings.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(vm.SettingsPath(l.folder), text, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	m := start(t, h, l)
 	if out := changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}); len(out.Waits) != 1 || !strings.Contains(out.Why, "without free slots") {
 		t.Errorf("adding a disk = %+v, want a pending change for lack of slots", out)

@@ -38,11 +38,14 @@ func TestSCSIDriveStaysWhenItsISOChanges(t *testing.T) {
 	for _, legacy := range []bool{false, true} {
 		h, root := newEmulatingHost(t), t.TempDir()
 		s, err := Create(t.Context(), root, Spec{
-			Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Hardware: Hardware{Legacy: legacy},
+			Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20,
 			Seed: func(path string, _ Settings) error { return os.WriteFile(path, make([]byte, 1<<20), 0o600) },
 		})
 		if err != nil {
 			t.Fatal(err)
+		}
+		if legacy {
+			s = s.OfFirstRelease()
 		}
 		folder := filepath.Join(root, "web")
 		m, err := h.Start(t.Context(), s.ForBoot(), folder)
