@@ -101,7 +101,7 @@ type Local struct {
 	// KeeperLease and KeeperBeat are noded's configured lease duration and renewal interval. LeaseSpan is the
 	// duration of the current lease, or 0 if there is none.
 	KeeperLease, KeeperBeat, LeaseSpan time.Duration
-	// KeeperRefusesLarge is true if noded knows Configure.LargeVolumes, and has not been given it.
+	// KeeperRefusesLarge is true if noded is of the previous release, and refuses large volumes until it is configured again.
 	KeeperRefusesLarge bool
 	// Ticked is how long the node's raft voters have ticked no faster than the cluster's sensitivity setting.
 	Ticked  time.Duration
@@ -140,8 +140,6 @@ type (
 		Epoch       uint64
 		Peers       []string
 		Beat, Lease time.Duration
-		// LargeVolumes allows volumes to get version 2 of their format.
-		LargeVolumes bool
 		// LeaseSlot is the node's slot for leases from the storage, or 0 if it must not use them.
 		LeaseSlot uint32
 	}
@@ -440,7 +438,7 @@ func localGroups(s *pb.State, h *Holdings, l Local) []*pb.Group {
 
 // configuration returns the settings that noded must have.
 func configuration(s *pb.State, me *pb.Node) Configure {
-	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LargeVolumes: true, LeaseSlot: me.LeaseSlot}
+	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LeaseSlot: me.LeaseSlot}
 	if p, err := ProfileOf(s); err == nil {
 		c.Beat, c.Lease = p.LeaseBeat, p.Lease
 	}
@@ -450,7 +448,7 @@ func configuration(s *pb.State, me *pb.Node) Configure {
 // configOutdated reports whether noded's settings differ from c. Settings that noded does not report are not
 // compared.
 func configOutdated(l Local, c Configure) bool {
-	return len(l.KeeperPeers) > 0 && !slices.Equal(c.Peers, l.KeeperPeers) || c.LargeVolumes && l.KeeperRefusesLarge ||
+	return len(l.KeeperPeers) > 0 && !slices.Equal(c.Peers, l.KeeperPeers) || l.KeeperRefusesLarge ||
 		l.Outage.LeaseSlot != nil && *l.Outage.LeaseSlot != c.LeaseSlot ||
 		l.KeeperLease > 0 && c.Lease > 0 && (c.Lease != l.KeeperLease || c.Beat != l.KeeperBeat)
 }

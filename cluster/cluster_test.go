@@ -417,7 +417,7 @@ func TestFailover(t *testing.T) {
 	}
 	d.must(acts[0].(Report).Command)
 	if acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1}); len(acts) != 1 ||
-		!reflect.DeepEqual(acts[0], Configure{Epoch: 2, LargeVolumes: true}) {
+		!reflect.DeepEqual(acts[0], Configure{Epoch: 2}) {
 		t.Fatalf("actions of the node after it came up = %v, want only Configure with epoch 2", acts)
 	}
 }

@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-// TestNodedLearnsThatLargeVolumesAreAllowed checks that a noded whose stored settings are from an older format is configured once.
+// TestNodedLearnsThatLargeVolumesAreAllowed checks that a noded of the previous release is configured again if it refuses them.
 func TestNodedLearnsThatLargeVolumesAreAllowed(t *testing.T) {
 	s := networked(t).State()
 	for _, refuses := range []bool{true, false} {

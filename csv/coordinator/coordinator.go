@@ -35,9 +35,6 @@ type Options struct {
 	// has sent can take effect. session is the Options.Session of the node's client. An error means that the
 	// session could not be terminated.
 	Supplant func(ctx context.Context, session []byte) error
-	// AllowLarge returns an error if the volume may not get version 2 of the format yet, which earlier releases
-	// refuse. It must not block. If it is nil, only the versions of the clients decide.
-	AllowLarge func() error
 	// Node and Incarnation are those of this node's client. OneSession means that the node has a single session
 	// with the target, which its next login ends. They decide when an UNMAP has ended (csv.UnmapSender).
 	Node        csv.NodeID

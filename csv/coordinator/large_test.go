@@ -26,8 +26,8 @@ func (p *peer) create(name string) uint64 {
 	return created.Inode.Ino
 }
 
-// TestVolumeIsUpgradedOnlyWhenAllCanReadIt tries every way past the limits of version 1: while the cluster
-// forbids it, while a node with an earlier noded is connected, and when nothing prevents it.
+// TestVolumeIsUpgradedOnlyWhenAllCanReadIt tries every way past the limits of version 1: while a node with
+// an earlier noded is connected, and when nothing prevents it.
 func TestVolumeIsUpgradedOnlyWhenAllCanReadIt(t *testing.T) {
 	const size, block = 62 << 40, 9 << 40 / volume.BlockSize
 	for name, request := range map[string]func(ino uint64) *csvpb.Request{
@@ -44,11 +44,9 @@ func TestVolumeIsUpgradedOnlyWhenAllCanReadIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			mem := formattedLUN(t).(*disk.Memory)
-			var allowed atomic.Bool
 			c, err := coordinator.New(t.Context(), coordinator.Options{
 				Device: mem, Epoch: 1, Now: time.Now, Log: zaptest.NewLogger(t),
 				Settle: func(context.Context) error { return nil }, Supplant: func(context.Context, []byte) error { return nil },
-				AllowLarge: func() error { return map[bool]error{false: errors.New("old database")}[allowed.Load()] },
 			})
 			must(t, err)
 			t.Cleanup(c.Abandon)
@@ -76,8 +74,6 @@ func TestVolumeIsUpgradedOnlyWhenAllCanReadIt(t *testing.T) {
 					t.Fatalf("error %q, upgraded: %v; want a refusal with %q and no upgrade", got, l.Large, wantRefusal)
 				}
 			}
-			try("old database")
-			allowed.Store(true)
 			try("node 2 runs an earlier version")
 			c.Evict(2)
 			try("")

@@ -22,11 +22,6 @@ func (c *Coordinator) checkUpgradeLocked() error {
 	if c.v.Label().Large {
 		return nil
 	}
-	if c.o.AllowLarge != nil {
-		if err := c.o.AllowLarge(); err != nil {
-			return fmt.Errorf("%w: %w", ErrUpgradeRefused, err)
-		}
-	}
 	if len(c.awaited) > 0 {
 		return fmt.Errorf("%w: not all nodes have reconnected to its coordinator: try again", ErrUpgradeRefused)
 	}

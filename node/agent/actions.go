@@ -171,7 +171,8 @@ func (a *Agent) configure(ctx context.Context, act cluster.Configure) error {
 		_, err = a.Keeper.Configure(ctx, connect.NewRequest(&keeperpb.ConfigureRequest{
 			ClusterId: a.ID.ClusterID, NodeId: a.ID.NodeID, NodeName: a.ID.NodeName, NodeEpoch: act.Epoch, LeasePeers: act.Peers,
 			LeaseMs: cmp.Or(act.Lease, a.Profile.Lease).Milliseconds(), HeartbeatMs: cmp.Or(act.Beat, a.Profile.LeaseBeat).Milliseconds(),
-			LargeVolumes: act.LargeVolumes, LeaseSlot: act.LeaseSlot, ClusterTag: cluster.KeyTag(a.ID.ClusterID),
+			LeaseSlot: act.LeaseSlot, ClusterTag: cluster.KeyTag(a.ID.ClusterID),
+			LargeVolumes: true, // otherwise a noded of the previous release refuses them
 		}))
 		return err
 	})

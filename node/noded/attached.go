@@ -44,8 +44,6 @@ type attached struct {
 	// the other state that the next noded needs, and is guarded by mu.
 	opened *handover.File
 	hand   handoverState
-	// allowLarge is Keeper.allowLarge.
-	allowLarge func() error
 	// unhold makes the holder forget the mount.
 	unhold func()
 	log    *zap.Logger
@@ -106,7 +104,6 @@ func (a *attached) options(epoch uint64, evicted []csv.NodeID) coordinator.Optio
 	return coordinator.Options{
 		Device: a.gate, Epoch: epoch, Evicted: evicted, Settle: a.settleWrites, Supplant: a.supplant, Now: time.Now, Log: a.plain,
 		Node: a.node, Incarnation: a.incarnation, OneSession: a.oneSession(),
-		AllowLarge: a.allowLarge,
 	}
 }
 

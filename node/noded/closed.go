@@ -149,9 +149,6 @@ func (k *Keeper) adopt(ctx context.Context, m *keeperpb.AdoptRequest) (*keeperpb
 		return nil, fmt.Errorf("add the existing volume on %s: %w", m.Lun.Url, err)
 	}
 	old, err := readLabel(ctx, lun)
-	if refusal := k.allowLarge(); refusal != nil && old.Large {
-		err = fmt.Errorf("it has format version 2: %w", refusal)
-	}
 	if err == nil {
 		err = k.ensureUnused(ctx, lun, disk.Key(m.Key), m.Force)
 	}

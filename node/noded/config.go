@@ -29,8 +29,6 @@ type config struct {
 	LeasePeers []string `json:"lease_peers"`
 	Lease      int64    `json:"lease_ms"`
 	Heartbeat  int64    `json:"heartbeat_ms"`
-	// LargeVolumes allows version 2 of the volume format.
-	LargeVolumes bool `json:"large_volumes,omitempty"`
 	// LeaseSlot is the node's slot for leases from the storage, or 0 if it must not use them. ClusterTag identifies the cluster there.
 	LeaseSlot  int    `json:"lease_slot,omitempty"`
 	ClusterTag uint32 `json:"cluster_tag,omitempty"`
@@ -125,7 +123,7 @@ func configOf(m *keeperpb.ConfigureRequest) (config, error) {
 	}
 	c := config{
 		ClusterID: m.ClusterId, NodeID: m.NodeId, NodeName: m.NodeName, NodeEpoch: m.NodeEpoch,
-		LeasePeers: m.LeasePeers, Lease: m.LeaseMs, Heartbeat: m.HeartbeatMs, LargeVolumes: m.LargeVolumes,
+		LeasePeers: m.LeasePeers, Lease: m.LeaseMs, Heartbeat: m.HeartbeatMs,
 		LeaseSlot: int(m.LeaseSlot), ClusterTag: m.ClusterTag,
 	}
 	return c, errors.Join(errs...)

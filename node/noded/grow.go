@@ -13,14 +13,6 @@ import (
 	"quorate/node/noded/keeperpb"
 )
 
-// allowLarge returns an error unless all nodes can read version 2 of the volume format.
-func (k *Keeper) allowLarge() error {
-	if !k.largeVolumes.Load() {
-		return errors.New("the cluster's database has an earlier format: run `clusterctl cluster upgrade` when all nodes are upgraded")
-	}
-	return nil
-}
-
 // grow reads the size of a volume's LUN again, and extends the volume if this node coordinates it.
 func (k *Keeper) grow(ctx context.Context, m *keeperpb.GrowRequest) (*keeperpb.GrowResponse, error) {
 	a, err := k.volume(m.Volume)

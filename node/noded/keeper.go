@@ -69,8 +69,6 @@ type Keeper struct {
 	renewals broadcast
 	// noCarrier is storagelease.Facts.NoCarrier.
 	noCarrier atomic.Bool
-	// largeVolumes is conf.LargeVolumes, for coordinators, which must not wait for mu.
-	largeVolumes atomic.Bool
 
 	// renewed is signalled when the expiry time of the lease has changed.
 	renewed chan struct{}
@@ -208,7 +206,6 @@ func (k *Keeper) Start(ctx context.Context) error {
 
 // recoverState takes over from the previous noded, or cleans up after that process.
 func (k *Keeper) recoverState(ctx context.Context, conf *config) error {
-	k.largeVolumes.Store(conf != nil && conf.LargeVolumes)
 	if err := k.connectHolder(ctx); err != nil {
 		k.log.Error("no holder process: VMs cannot survive a restart of noded", zap.Error(err))
 	}

@@ -75,7 +75,6 @@ func (k *Keeper) configure(c config) error {
 		return fmt.Errorf("configure noded: %w", err)
 	}
 	k.conf = &c
-	k.largeVolumes.Store(c.LargeVolumes)
 	if !same || c.NodeEpoch != old.NodeEpoch {
 		k.forgetLeasesLocked()
 		k.leader = nil
@@ -255,7 +254,6 @@ func (k *Keeper) status() *keeperpb.StatusResponse {
 		r.LeasePeers = k.conf.LeasePeers
 		r.LeaseMs = k.conf.Lease
 		r.HeartbeatMs = k.conf.Heartbeat
-		r.RefusesLargeVolumes = !k.conf.LargeVolumes
 		*r.LeaseSlot = uint32(k.conf.LeaseSlot)
 	}
 	r.Lapse, r.Holding, r.GroupsStopped = k.lapseStatusLocked(now), k.frozenAt != 0, k.groupsStopped

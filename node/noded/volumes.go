@@ -110,7 +110,7 @@ func (k *Keeper) attachDirectoryVolume(ctx context.Context, m *keeperpb.AttachRe
 func (k *Keeper) newAttached(m *keeperpb.AttachRequest) *attached {
 	a := &attached{
 		name: m.Volume, lun: m.Lun, initiator: m.Lun.InitiatorName, open: k.o.OpenLUN, path: m.Path, key: disk.Key(m.Key),
-		typ: disk.Type(m.Type), plain: k.log, log: k.log.With(zap.String("volume", m.Volume)), allowLarge: k.allowLarge,
+		typ: disk.Type(m.Type), plain: k.log, log: k.log.With(zap.String("volume", m.Volume)),
 		lease: &storageLease{volume: m.Volume},
 	}
 	if a.initiator == "" {
@@ -296,9 +296,6 @@ func (k *Keeper) format(ctx context.Context, m *keeperpb.FormatRequest) (volume.
 		return volume.Label{}, fmt.Errorf("format volume %q: %w", m.Volume, err)
 	}
 	defer func() { _ = lun.Close() }()
-	if err := k.allowLarge(); err != nil && volume.NeedsLarge(lun.Info().Size) {
-		return volume.Label{}, rpcerr.Refusedf("format volume %q on a LUN of more than 16 TiB: %w", m.Volume, err)
-	}
 	var id volume.UUID
 	_, _ = rand.Read(id[:])
 	if _, err := readLabel(ctx, lun); err != nil && !errors.Is(err, volume.ErrNotVolume) {

@@ -34,7 +34,7 @@ type ConfigureRequest struct {
 	LeasePeers    []string               `protobuf:"bytes,5,rep,name=lease_peers,json=leasePeers,proto3" json:"lease_peers,omitempty"` // host:port of every clusterd
 	LeaseMs       int64                  `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`         // the lease duration until a response sets another
 	HeartbeatMs   int64                  `protobuf:"varint,7,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
-	LargeVolumes  bool                   `protobuf:"varint,1520,opt,name=large_volumes,json=largeVolumes,proto3" json:"large_volumes,omitempty"` // the database format allows version 2 of the volume format
+	LargeVolumes  bool                   `protobuf:"varint,1520,opt,name=large_volumes,json=largeVolumes,proto3" json:"large_volumes,omitempty"` // allows version 2 of the volume format; only a noded of the previous release reads it
 	LeaseSlot     uint32                 `protobuf:"varint,7000,opt,name=lease_slot,json=leaseSlot,proto3" json:"lease_slot,omitempty"`          // the node's slot for leases from the storage; 0: it must not use them
 	ClusterTag    uint32                 `protobuf:"varint,7001,opt,name=cluster_tag,json=clusterTag,proto3" json:"cluster_tag,omitempty"`       // identifies the cluster in those leases
 	unknownFields protoimpl.UnknownFields
@@ -2704,7 +2704,7 @@ type StatusResponse struct {
 	// Cluster addresses that something other than noded removed recently.
 	TakenAddresses      []*TakenAddress `protobuf:"bytes,720,rep,name=taken_addresses,json=takenAddresses,proto3" json:"taken_addresses,omitempty"`
 	Paths               []*LunPath      `protobuf:"bytes,1260,rep,name=paths,proto3" json:"paths,omitempty"`                                                           // the paths to LUNs that have several paths
-	RefusesLargeVolumes bool            `protobuf:"varint,1520,opt,name=refuses_large_volumes,json=refusesLargeVolumes,proto3" json:"refuses_large_volumes,omitempty"` // configured without large_volumes
+	RefusesLargeVolumes bool            `protobuf:"varint,1520,opt,name=refuses_large_volumes,json=refusesLargeVolumes,proto3" json:"refuses_large_volumes,omitempty"` // configured without large_volumes; only a noded of the previous release sets it
 	LeaseSlot           *uint32         `protobuf:"varint,7000,opt,name=lease_slot,json=leaseSlot,proto3,oneof" json:"lease_slot,omitempty"`                           // as configured; unset: this noded knows no leases from the storage
 	Lapse               *Lapse          `protobuf:"bytes,7001,opt,name=lapse,proto3" json:"lapse,omitempty"`                                                           // the latest one in this epoch; unset: there was none
 	Holding             bool            `protobuf:"varint,7002,opt,name=holding,proto3" json:"holding,omitempty"`                                                      // the VMs are frozen
