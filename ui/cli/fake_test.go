@@ -55,7 +55,7 @@ type fake struct {
 	resource *apipb.ResourceSetRequest
 	// bothUp makes both s1 and s2 up.
 	bothUp bool
-	// started is the response to VmStart. If it is nil, the fake responds as a node without placement of starts.
+	// started is the response to VmStart. If it is nil, the response has only the group.
 	started *apipb.VmStartResponse
 	// tagged adds taggedVMs to the status.
 	tagged bool
@@ -78,6 +78,7 @@ func newFake(t *testing.T) *fake {
 	mux.Handle(apipbconnect.NewHealthServiceHandler(fakeHealth{}, opt))
 	mux.Handle(apipbconnect.NewNotificationServiceHandler(f, opt))
 	mux.Handle(apipbconnect.NewQuotaServiceHandler(fakeQuotas{}, opt))
+	mux.Handle(apipbconnect.NewUploadServiceHandler(&cannedUploads{}, opt))
 	serveOnSocket(t, f.socket, mux)
 	return f
 }

@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
 )
 
 var mediaThere = []*apipb.MediumInfo{
@@ -43,25 +45,65 @@ func (f *fake) MediaAdd(
 	s.Receive()
 	start := s.Msg().Start
 	if start.GetName() == "full.iso" {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("there is not enough space"))
+		return nil, errVolumeFull()
 	}
 	var got []byte
 	for s.Receive() {
 		got = append(got, s.Msg().Data...)
 		if end := s.Msg().End; end != nil {
 			sum := sha256.Sum256(got)
-			if end.Size != int64(len(got)) || !bytes.Equal(end.Sha256, sum[:]) || start.Size != 0 && start.Size != end.Size {
+			if end.Size != int64(len(got)) || !bytes.Equal(end.Sha256, sum[:]) {
 				return nil, errors.New("it came damaged")
 			}
-			return connect.NewResponse(&apipb.MediaAddResponse{
-				Medium: &apipb.MediumInfo{
-					Name: start.Name, Path: "/ClusterStorage/Volume1/.media/" + start.Name, Volume: "Volume1", Size: end.Size, ModifiedMs: 1795516681000,
-					Kind: "iso",
-				},
-			}), nil
+			return addedMedium(start.Name, end.Size), nil
 		}
 	}
 	return nil, errors.New("it was cut off")
+}
+
+func errVolumeFull() error {
+	return connect.NewError(connect.CodeFailedPrecondition, errors.New("there is not enough space"))
+}
+
+func addedMedium(name string, size int64) *connect.Response[apipb.MediaAddResponse] {
+	return connect.NewResponse(&apipb.MediaAddResponse{Medium: &apipb.MediumInfo{
+		Name: name, Path: "/ClusterStorage/Volume1/.media/" + name, Volume: "Volume1", Size: size, ModifiedMs: 1795516681000, Kind: "iso",
+	}})
+}
+
+// cannedUploads responds to resumable uploads as MediaAdd does to streams. It stores no data.
+type cannedUploads struct {
+	apipbconnect.UnimplementedUploadServiceHandler
+	mu       sync.Mutex
+	name     string
+	received int64
+}
+
+func (u *cannedUploads) UploadBegin(_ context.Context, r *connect.Request[apipb.MediumStart]) (*connect.Response[apipb.UploadInfo], error) {
+	if r.Msg.Name == "full.iso" {
+		return nil, errVolumeFull()
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.name, u.received = r.Msg.Name, 0
+	return connect.NewResponse(&apipb.UploadInfo{ChunkSize: sentPiece}), nil
+}
+
+func (u *cannedUploads) UploadWrite(
+	_ context.Context, r *connect.Request[apipb.UploadWriteRequest],
+) (*connect.Response[apipb.UploadInfo], error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.received += int64(len(r.Msg.Data))
+	return connect.NewResponse(&apipb.UploadInfo{}), nil
+}
+
+func (u *cannedUploads) UploadFinish(
+	context.Context, *connect.Request[apipb.UploadFinishRequest],
+) (*connect.Response[apipb.MediaAddResponse], error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return addedMedium(u.name, u.received), nil
 }
 
 // sentPiece is the size of the pieces in which `media add` sends an image, in bytes.
@@ -82,6 +124,7 @@ func TestMediumIsSent(t *testing.T) {
 	}{
 		{[]string{path}, "", 0, "Added Мой диск.iso (1.8 MiB, iso)"},
 		{[]string{"-", "--name", "a.iso"}, "from a pipe", 0, "Added a.iso (11 B"},
+		{[]string{"-", "--name", "a.iso"}, strings.Repeat("0123456", sentPiece), 0, "Added a.iso (1.8 MiB"},
 		{[]string{"-"}, "", 2, "--name NAME"},
 		{[]string{dir}, "", 2, "is a directory"},
 		{[]string{filepath.Join(dir, "none")}, "", 1, "no such file"},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -35,8 +34,8 @@ FILE can be a drive such as /dev/sr0; - reads standard input. The image appears 
 complete. Ctrl-C ends the upload and leaves nothing behind.
 
 After a broken connection, the upload of a file continues where it was. If the cluster does not
-respond for two minutes, run the same command within a day to continue. The upload of a pipe, and
-one to a cluster of an earlier version, cannot continue.
+respond for two minutes, run the same command within a day to continue. The upload of a pipe cannot
+continue.
 
 The image is stored on the only shared volume, or on the one that --volume names. If the node's
 configuration sets a media directory, it is stored there.`,
@@ -76,24 +75,21 @@ func (c *cmdMediaAdd) run(ctx context.Context, cl *client.Client, args []string)
 	return nil
 }
 
-// upload uses a resumable upload if the source can be read again and the cluster has that service.
+// upload uses a resumable upload if the source can be read again.
 func (c *cmdMediaAdd) upload(ctx context.Context, cl *client.Client, from io.Reader) (*apipb.MediumInfo, error) {
 	file, seekable := from.(io.ReaderAt)
 	if !seekable || c.start.Size == 0 {
 		return c.stream(ctx, cl, from)
 	}
 	u := resumableUpload{app: c.app, client: cl, file: file, start: &c.start, progress: c.newProgress()}
-	switch err := u.begin(ctx); {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return c.stream(ctx, cl, from)
-	case err != nil:
+	if err := u.begin(ctx); err != nil {
 		return nil, err
 	}
 	defer u.progress.Line.Clear()
 	return u.run(ctx)
 }
 
-// stream uploads an image in one call.
+// stream uploads an image of unknown size in one call.
 func (c *cmdMediaAdd) stream(ctx context.Context, cl *client.Client, from io.Reader) (*apipb.MediumInfo, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -197,9 +193,6 @@ func (c *cmdMediaAdd) send(stream *mediaStream, from io.Reader) error {
 		total += int64(n)
 		r := &apipb.MediaAddRequest{Data: buf[:n]}
 		if ended {
-			if c.start.Size != 0 && total != c.start.Size {
-				return fmt.Errorf("%s changed during the upload: it had %d bytes and now has %d. Nothing was added", c.start.Name, c.start.Size, total)
-			}
 			r.End = &apipb.MediumEnd{Size: total, Sha256: sum.Sum(nil)}
 		}
 		if refused, err := sendPiece(stream, r); refused || ended || err != nil {
