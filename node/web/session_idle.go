@@ -33,8 +33,7 @@ func stayActive(w http.ResponseWriter, _ *http.Request, _ kit.User) {
 
 // becomeDisplay replaces a session by one for a wall display, which has no idle timeout and can only read.
 func (c *Console) becomeDisplay(w http.ResponseWriter, r *http.Request, _ kit.User) {
-	// Without an idle timeout there may be older nodes, which would give a display all rights of its user.
-	if s, _, valid := c.sessionOf(r); valid && !s.Display && c.SignIn != nil && c.SignIn.IdleTimeout() > 0 {
+	if s, _, valid := c.sessionOf(r); valid && !s.Display && c.SignIn != nil {
 		s.Display = true
 		c.addToRecord(r, record.SignIn, "display", s.User, s.User, nil)
 		c.beginSession(w, r, c.Cluster.ConsoleSecret(), s)
