@@ -34,7 +34,7 @@ func (h *Handlers) NodeDrain(
 		return nil, rpcerr.Invalid(catalog.DrainForceInvalid.Err(r.Msg.Force))
 	}
 	s := m.DB.Clone()
-	res := &apipb.NodeDrainResponse{Node: cluster.NodeName(s, id), KnowsDeadlines: true}
+	res := &apipb.NodeDrainResponse{Node: cluster.NodeName(s, id), KnowsDeadlines: true} // the previous release's clusterctl checks it
 	if r.Msg.WithinMs != 0 {
 		return connect.NewResponse(res), hurryDrain(ctx, m, s, id, r.Msg)
 	}

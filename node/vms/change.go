@@ -86,6 +86,7 @@ func (h *Handlers) changeVM(ctx context.Context, m *member.Member, r *apipb.VmCh
 		}
 	}
 	card := r.GetSetCard()
+	// The previous release's clusterctl checks these fields.
 	res := &apipb.VmChangeResponse{HardwareSet: hardware != nil, LinkSet: card != nil && card.Disconnected != nil}
 	err = changeHere(ctx, m, &pb.TaskBegin{Operation: op, Machine: name}, func(ctx context.Context, folder string) (err error) {
 		if res.Saved, err = savedForChange(ctx, m, r); err != nil {

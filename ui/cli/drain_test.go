@@ -35,7 +35,7 @@ func (f *fake) NodeDrain(
 ) (*connect.Response[apipb.NodeDrainResponse], error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	res := &apipb.NodeDrainResponse{Node: "s1", Plan: drainPlanned, KnowsDeadlines: true}
+	res := &apipb.NodeDrainResponse{Node: "s1", Plan: drainPlanned}
 	if r.Msg.Node == "s2" {
 		res.Node, res.Plan = "s2", append([]*apipb.DrainItem{stuckItem}, drainPlanned...)
 		if r.Msg.Force == "" && !r.Msg.Check {

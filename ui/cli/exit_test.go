@@ -110,13 +110,6 @@ func TestUsageErrorsExitWithStatus2(t *testing.T) {
 	}
 }
 
-func TestVLANThatAnOlderNodeIgnoredIsAnError(t *testing.T) {
-	r := newFake(t).run(t, "vnet", "set", "External", "--vlan", "42")
-	if r.status != 4 || !strings.Contains(r.err, "were not set") {
-		t.Errorf("vnet set --vlan on an older node: status %d, stderr %q, want 4 and \"were not set\"", r.status, r.err)
-	}
-}
-
 func TestNounsAloneShowHelp(t *testing.T) {
 	f := newFake(t)
 	for _, noun := range []string{"vm", "csv", "disk", "quorum", "san", "node"} {

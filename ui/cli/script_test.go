@@ -457,7 +457,7 @@ func (f *fake) VmDiscardState(
 
 func (f *fake) VmMedium(_ context.Context, r *connect.Request[apipb.VmMediumRequest]) (*connect.Response[apipb.VmMediumResponse], error) {
 	_ = f.answer(context.Background(), r.Msg)
-	return connect.NewResponse(&apipb.VmMediumResponse{Running: r.Msg.Name != sleeper.Name}), nil
+	return connect.NewResponse(&apipb.VmMediumResponse{Iso: r.Msg.Iso, Running: r.Msg.Name != sleeper.Name}), nil
 }
 
 func (f *fake) QuickMigrate(
@@ -497,7 +497,7 @@ func (f *fake) VmChange(_ context.Context, r *connect.Request[apipb.VmChangeRequ
 	res := &apipb.VmChangeResponse{Running: r.Msg.Name == web.Name, Saved: r.Msg.Name == sleeper.Name}
 	switch r.Msg.Change.(type) {
 	case *apipb.VmChangeRequest_Set:
-		res.Waits, res.HardwareSet = waiting[:1], r.Msg.GetSet().Hardware != nil
+		res.Waits = waiting[:1]
 	case *apipb.VmChangeRequest_AddDisk:
 		res.Device = "disk2.raw"
 	case *apipb.VmChangeRequest_RemoveDisk:

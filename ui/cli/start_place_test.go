@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
-
-	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -37,28 +34,11 @@ func TestStartSaysWhereAndWarns(t *testing.T) {
 	}
 }
 
-// BackupRestore responds as a node that knows nothing about the NICs of a copy.
-func (*fake) BackupRestore(_ context.Context, r *connect.Request[apipb.BackupRestoreRequest], s *connect.ServerStream[apipb.BackupUpdate],
-) error {
-	return s.Send(&apipb.BackupUpdate{Done: true, Name: r.Msg.NewName})
-}
-
-func TestEarlierNodesDoNotIgnoreFlagsSilently(t *testing.T) {
-	f := newFake(t)
-	if r := f.run(t, "group", "start", "shop", "--on", "s2"); !strings.Contains(r.err, "ignores --on") {
-		t.Errorf("group start --on = %+v, want a warning", r)
-	}
-	r := f.run(t, "backup", "restore", "vWS08-SQL01", "--as", "copy", "--disconnected")
-	if r.status != client.ExitRefused || !strings.Contains(r.err, "lacks --disconnected") {
-		t.Errorf("backup restore --disconnected = %+v, want a refusal", r)
-	}
-}
-
 func TestShutdownAsksForNoTimeout(t *testing.T) {
 	f := newFake(t)
 	r := f.run(t, "vm", "shutdown", "vWS08-SQL01")
-	if r.status != 0 || !strings.Contains(r.out, "is off") || !wasAsked(f, "VmStopRequest", "never_cut:true", "timeout_ms:3153600000000") {
-		t.Errorf("vm shutdown = %+v after %q, want never_cut, and a timeout of 100 years for earlier nodes", r, f.asked)
+	if r.status != 0 || !strings.Contains(r.out, "is off") || !wasAsked(f, "VmStopRequest", "never_cut:true") {
+		t.Errorf("vm shutdown = %+v after %q, want never_cut", r, f.asked)
 	}
 }
 

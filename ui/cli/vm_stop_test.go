@@ -12,9 +12,9 @@ import (
 func TestStopReportsHowTheVMStopped(t *testing.T) {
 	f := newFake(t)
 	for want, g := range map[string]*apipb.GroupInfo{
-		"web is off, its operating system has shut down; its owner is s1.\n":         {Ended: "guest"},
-		"web is off, its power was cut, 100% late; its owner is s1.\n":               {Ended: "late", Detail: "its power was cut, 100% late"},
-		"web is off; its owner is s1.\n" /* an older clusterd does not say which */ : {Detail: "x"},
+		"web is off, its operating system has shut down; its owner is s1.\n": {Ended: "guest"},
+		"web is off, its power was cut, 100% late; its owner is s1.\n":       {Ended: "late", Detail: "its power was cut, 100% late"},
+		"web is off; its owner is s1.\n":                                     {Detail: "x"},
 	} {
 		g.Name, g.Owner = "web", "s1"
 		f.set(func() { f.stopped = []*apipb.VmStopResponse{{Group: g}} })

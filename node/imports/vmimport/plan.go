@@ -107,7 +107,7 @@ func planImport(ctx context.Context, m *member.Member, files *importer, r *apipb
 func describeImport(res *apipb.VmImportResponse, was foreign.Machine, s vm.Settings, r *apipb.VmImportRequest) {
 	res.Name = s.Name
 	res.Source = was.Source
-	res.KnowsIdentity = true
+	res.KnowsIdentity = true // the previous release's clusterctl checks it
 	res.MemoryMib = s.MemoryMiB
 	res.Cpus = int32(s.CPUs)
 	res.Sockets = int32(max(1, s.Sockets))

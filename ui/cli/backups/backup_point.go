@@ -282,7 +282,7 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	}
 	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity || c.start || c.req.Disk != "") {
 		return kit.UsageError("--files does not create a VM: leave out --as, --to, --replace, --keep-identity, --disk and --start")
-	} else if c.files && (c.isolates() || c.req.Place != nil) {
+	} else if c.files && (c.req.Disconnected || c.req.Network != "" || c.req.Place != nil) {
 		return kit.UsageError("--files does not create a VM: leave out --disconnected, --network and --on")
 	} else if c.files {
 		return showDisks(ctx, c.app, cl, &c.point, args[0])
@@ -291,7 +291,7 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if c.req.Key, err = c.point.key(); err != nil {
 		return err
 	}
-	if err := c.checkFirst(ctx, cl); err != nil {
+	if err := c.warnBeforeStart(ctx, cl); err != nil {
 		return err
 	}
 	if c.req.Replace && !c.yes {
@@ -304,7 +304,7 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if err != nil {
 		return err
 	}
-	if !c.start { // otherwise checkFirst has warned
+	if !c.start { // otherwise warnBeforeStart has warned
 		c.warnOfTwin(end)
 	}
 	c.app.WarnOfOvercommit(end.Overcommit)
@@ -340,29 +340,19 @@ func restoredName(u *apipb.BackupUpdate) string {
 	return kit.Sanitize(u.Name)
 }
 
-func (c *cmdBackupRestore) isolates() bool { return c.req.Disconnected || c.req.Network != "" }
-
-// checkFirst refuses flags that a node of an earlier version would ignore, with harm: it would restore the whole VM instead of a disk,
-// or connect a copy. It also warns of a connected copy while the user can still interrupt its start.
-func (c *cmdBackupRestore) checkFirst(ctx context.Context, cl *client.Client) error {
-	startsCopy := c.start && c.req.NewName != ""
-	if c.req.Disk == "" && !c.isolates() && !startsCopy {
+// warnBeforeStart warns of a connected copy while the user can still interrupt its start.
+func (c *cmdBackupRestore) warnBeforeStart(ctx context.Context, cl *client.Client) error {
+	if !c.start || c.req.NewName == "" {
 		return nil
 	}
 	check := proto.CloneOf(&c.req)
 	check.Check = true
 	stream, err := cl.Cluster.BackupRestore(ctx, connect.NewRequest(check))
 	plan, err := lastUpdate(c.app, stream, err)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case c.req.Disk != "" && plan.Disk == "":
-		return kit.NewStatusError(client.ExitRefused, "the node has an earlier version, which lacks --disk: upgrade it")
-	case c.isolates() && !plan.Isolated:
-		return kit.NewStatusError(client.ExitRefused, "the node has an earlier version, which lacks --disconnected and --network: upgrade it")
-	case startsCopy:
-		c.warnOfTwin(plan)
 	}
+	c.warnOfTwin(plan)
 	return nil
 }
 

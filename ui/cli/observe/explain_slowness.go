@@ -41,13 +41,11 @@ func slownessNow(ctx context.Context, a *kit.App, cl *client.Client, g *apipb.Gr
 	ctx, cancel := context.WithTimeout(ctx, slownessTimeout)
 	defer cancel()
 	res, err := cl.History.Slowness(ctx, connect.NewRequest(&apipb.SlownessRequest{Vm: g.Name}))
-	if err == nil {
-		return res.Msg
-	}
-	if connect.CodeOf(err) != connect.CodeUnimplemented { // the node is of a version without the history
+	if err != nil {
 		_ = kit.PrintText(a.Err, "Warning: this node did not say whether the VM is slow ("+kit.Sanitize(err.Error())+"): ask another node.\n")
+		return nil
 	}
-	return nil
+	return res.Msg
 }
 
 func printSlowness(a *kit.App, s *apipb.SlownessResponse) {

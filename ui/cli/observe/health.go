@@ -2,7 +2,6 @@ package observe
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -45,10 +44,7 @@ const maxProblems = 20
 
 func printProblems(a *kit.App, all []*apipb.ProblemInfo) {
 	for _, p := range all[:min(len(all), maxProblems)] {
-		text := kit.Sanitize(p.Text)
-		if p.Id != "" { // an earlier version has none
-			text += " [" + kit.Sanitize(p.Id) + "]"
-		}
+		text := kit.Sanitize(p.Text) + " [" + kit.Sanitize(p.Id) + "]"
 		if p.Acknowledged != nil {
 			a.Printf("\nACKNOWLEDGED: %s\n         %s\n", text, acknowledgementText(a, p.Acknowledged))
 		} else {
@@ -97,9 +93,6 @@ func (c *cmdHealthShow) run(ctx context.Context, cl *client.Client, _ []string) 
 	s, err := c.app.FetchStatus(ctx, cl)
 	if err != nil {
 		return err
-	}
-	if s.Verdict == "" {
-		return errors.New("this node runs an earlier version, which has no promises: use clusterctl status")
 	}
 	if c.app.WantsJSON() {
 		return c.app.PrintJSON(kit.MessageJSON(s))

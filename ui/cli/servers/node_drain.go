@@ -126,10 +126,6 @@ func (c *cmdNodeDrain) run(ctx context.Context, cl *client.Client, args []string
 			kit.Sanitize(begun.Msg.Node), shell.Quote(kit.Sanitize(begun.Msg.Node)))
 		return nil
 	}
-	if c.within > 0 && !begun.Msg.KnowsDeadlines {
-		c.app.Warn("the node has an earlier version, which ignores --within: upgrade it.")
-		c.within = 0
-	}
 	return c.follow(ctx, cl, begun.Msg, began)
 }
 

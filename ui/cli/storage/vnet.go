@@ -96,11 +96,6 @@ func (c *vnetChange) send(ctx context.Context, cl *client.Client, r *apipb.Virtu
 	if err != nil {
 		return err
 	}
-	// A node of an older version ignores fields that it does not know.
-	if v := res.Msg.Network; r.Vlan != nil && v.GetVlan() != *r.Vlan || r.Trunk != nil && v.GetTrunk() != *r.Trunk {
-		return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the VLANs of the virtual network %s were not set, because "+
-			"the node's version does not support them: upgrade all nodes, then set them with `clusterctl vnet set`", r.Name))
-	}
 	return printVNet(c.app, res.Msg.Network)
 }
 

@@ -83,7 +83,7 @@ func (c *cmdUserAdd) run(ctx context.Context, cl *client.Client, args []string) 
 		return c.addAccount(ctx, cl, args[0], grants)
 	}
 	req := &apipb.UserAddRequest{User: args[0], Role: c.roles.role}
-	if len(c.roles.tags)+len(c.roles.more) > 0 { // an older node ignores grants, and must not find a role for the whole cluster
+	if len(c.roles.tags)+len(c.roles.more) > 0 { // Role would be granted for the whole cluster
 		req.Role, req.Grants = "", grants
 	}
 	res, err := cl.Cluster.UserAdd(ctx, connect.NewRequest(req))

@@ -159,7 +159,7 @@ func (c *cmdCheckpointCreate) create(ctx context.Context, a *kit.App, cl *client
 	a.Printf("The checkpoint %s of %s was created; revert to it with `clusterctl checkpoint revert %s %s`.\n",
 		kit.Sanitize(res.Msg.Name), kit.Sanitize(name), shell.Quote(kit.Sanitize(name)), shell.Quote(kit.Sanitize(res.Msg.Name)))
 	if c.req.Freeze && !res.Msg.Frozen {
-		a.Printf("Nothing was frozen: the VM is off, or the node runs an earlier version of Quorate.\n")
+		a.Printf("Nothing was frozen: the VM is off.\n")
 	}
 	return nil
 }

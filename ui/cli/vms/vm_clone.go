@@ -85,7 +85,7 @@ func showCopyProgress(ctx context.Context, a *kit.App, cl *client.Client, machin
 			}
 			res, err := cl.Cluster.VmCreateProgress(ctx, connect.NewRequest(&apipb.VmCreateProgressRequest{Name: machine}))
 			if err != nil {
-				return // an older clusterd does not support this request
+				return // the copy does not depend on its progress line
 			}
 			if p.Size = res.Msg.Total; p.Size > 0 {
 				p.Update(res.Msg.Copied)

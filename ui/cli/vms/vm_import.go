@@ -191,9 +191,6 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 	if c.req.Check || slices.ContainsFunc(plans, func(p *apipb.VmImportResponse) bool { return len(p.Needs) > 0 }) {
 		return c.finishCheck(plans)
 	}
-	if c.start && !plans[0].Started {
-		return kit.NewStatusError(client.ExitRefused, "the node has an earlier version, which lacks --start: upgrade it")
-	}
 	for i, plan := range plans {
 		if i > 0 && !c.app.WantsJSON() {
 			c.app.Printf("\n")
@@ -228,12 +225,12 @@ func (c *cmdVMImport) plan(ctx context.Context, cl *client.Client) (vms []string
 		return nil, nil, err
 	}
 	if vms = first.Msg.ApplianceVms; req.Vm != "" || len(vms) == 0 {
-		return []string{req.Vm}, []*apipb.VmImportResponse{first.Msg}, c.checkUnderstood(first.Msg)
+		return []string{req.Vm}, []*apipb.VmImportResponse{first.Msg}, nil
 	}
 	if req.Name != "" || req.BootDisk != "" {
 		return nil, nil, kit.UsageError("--name and --boot-disk are for one VM, but the appliance has %q: choose one with --vm", vms)
 	}
-	if c.setsIdentity() {
+	if len(req.Macs)+len(req.Vlans) > 0 || req.Uuid != "" {
 		return nil, nil, kit.UsageError("--mac, --vlan and --uuid are for one VM, but the appliance has %q: choose one with --vm", vms)
 	}
 	for _, req.Vm = range vms {
@@ -245,29 +242,7 @@ func (c *cmdVMImport) plan(ctx context.Context, cl *client.Client) (vms []string
 		}
 		plans = append(plans, res.Msg)
 	}
-	return vms, plans, c.checkIdentityUnderstood(plans[0])
-}
-
-func (c *cmdVMImport) setsIdentity() bool {
-	return len(c.req.Macs)+len(c.req.Vlans) > 0 || c.req.Uuid != ""
-}
-
-func (c *cmdVMImport) checkIdentityUnderstood(plan *apipb.VmImportResponse) error {
-	byVLAN := slices.ContainsFunc(c.req.Networks, func(n *apipb.ImportNetwork) bool { return n.FromVlan != nil })
-	if !plan.KnowsIdentity && (byVLAN || c.setsIdentity() || c.req.Source != "") {
-		const lacking = "--source, --mac, --vlan, --uuid and NETWORK@VLAN"
-		return kit.NewStatusError(client.ExitRefused, "the node has an earlier version, which lacks "+lacking+": upgrade it")
-	}
-	return nil
-}
-
-// checkUnderstood refuses flags that a node of an earlier version has ignored. Its plan has no clock.
-func (c *cmdVMImport) checkUnderstood(plan *apipb.VmImportResponse) error {
-	known := &apipb.VmHardware{Os: c.req.Os, Firmware: c.req.Firmware}
-	if plan.Clock == "" && (c.req.CpuModel+c.req.BootDisk != "" || proto.Size(c.req.Hardware) > proto.Size(known)) {
-		return kit.NewStatusError(client.ExitRefused, "the node has an earlier version, which lacks these hardware flags: upgrade it")
-	}
-	return c.checkIdentityUnderstood(plan)
+	return vms, plans, nil
 }
 
 // importOne imports the VM of a plan.

@@ -1,7 +1,6 @@
 package vms
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"path"
@@ -101,7 +100,7 @@ func changeMedium(ctx context.Context, a *kit.App, cl *client.Client, r *apipb.V
 	if err != nil {
 		return err
 	}
-	iso := cmp.Or(res.Msg.Iso, r.Iso) // an older clusterd does not return the path
+	iso := res.Msg.Iso
 	if a.WantsJSON() {
 		return a.PrintJSON(mediumJSON{r.Name, iso, res.Msg.Running})
 	}

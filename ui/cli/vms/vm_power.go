@@ -74,9 +74,6 @@ func requestStart(ctx context.Context, a *kit.App, cl *client.Client, r *apipb.V
 	if err != nil {
 		return nil, err
 	}
-	if r.Place != nil && res.Msg.Node == "" {
-		a.Warn("the node has an earlier version, which ignores --on: upgrade it.")
-	}
 	a.WarnOfOvercommit(res.Msg.Warning)
 	return res.Msg, nil
 }

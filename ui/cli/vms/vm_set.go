@@ -2,7 +2,6 @@ package vms
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -96,12 +95,6 @@ func changeVM(ctx context.Context, a *kit.App, cl *client.Client, r *apipb.VmCha
 		return err
 	}
 	m := res.Msg
-	if r.GetSet().GetHardware() != nil && !m.HardwareSet {
-		return errors.New("the node runs an earlier version of Quorate, and has ignored the flags for the hardware and for freezing: upgrade it")
-	}
-	if set := r.GetSetCard(); set != nil && set.Disconnected != nil && !m.LinkSet {
-		return errors.New("the node runs an earlier version of Quorate, and has ignored --disconnected: upgrade it")
-	}
 	if a.WantsJSON() {
 		return a.PrintJSON(kit.MergedJSON{map[string]string{"name": r.Name}, kit.MessageJSON(m)})
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
 	"quorate/ui/cli/kit"
@@ -37,8 +36,7 @@ To end it, cancel the task, or cut the power with ` + "`clusterctl vm stop NAME 
 
 func (c *cmdVMShutdown) run(ctx context.Context, cl *client.Client, args []string) error {
 	request := func(name string, wait bool) *apipb.VmStopRequest {
-		// A node of an earlier version knows only the timeout.
-		return &apipb.VmStopRequest{Name: name, Wait: wait, NeverCut: true, TimeoutMs: cluster.NeverCut.Milliseconds()}
+		return &apipb.VmStopRequest{Name: name, Wait: wait, NeverCut: true}
 	}
 	return c.ForEach(ctx, c.app, cl, args, kit.Batch{
 		// Otherwise guests that never shut down would keep the remaining ones from being asked.

@@ -10,7 +10,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -137,9 +136,8 @@ func discardSavedState(ctx context.Context, api kit.Service, on, _ string) error
 	return err
 }
 
-// shutDown sets the timeout for nodes of earlier versions, which know only that.
 func shutDown(ctx context.Context, api kit.Service, on, _ string) error {
-	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, NeverCut: true, TimeoutMs: cluster.NeverCut.Milliseconds()}))
+	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, NeverCut: true}))
 	return err
 }
 
