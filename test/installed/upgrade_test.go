@@ -100,6 +100,7 @@ func TestPackagesLengthenTheLeasesThatDependOnTheNode(t *testing.T) {
 // fakeFormats stands for a clusterctl whose cluster has the given formats. Without them, its clusterd does not run.
 const fakeFormats = `#!/bin/sh
 [ -n "$FORMAT" ] || exit 1
+[ "$FORMAT" != hangs ] || exit 7
 printf '{\n  "format": %s,\n  "format_reachable": %s,\n  "format_of_nodes": [\n    {\n      "format": 99\n    }\n  ]\n}\n' \
 	"$FORMAT" "$REACHABLE"
 `
@@ -112,6 +113,7 @@ func TestPackagesRefuseARollingUpgradeFromAnOlderRelease(t *testing.T) {
 	previous, older := strconv.Itoa(cluster.PreviousFormat), strconv.Itoa(cluster.PreviousFormat-1)
 	for name, c := range map[string]struct{ arg, format, reachable, refusal string }{
 		"a stopped node":               {arg: "upgrade"},
+		"clusterd hangs":               {arg: "upgrade", format: "hangs", refusal: "systemctl restart clusterd"},
 		"the previous release":         {arg: "upgrade", format: previous, reachable: previous},
 		"a node without a database":    {arg: "upgrade", format: "0", reachable: "0"},
 		"an older release":             {arg: "upgrade", format: older, reachable: older, refusal: "systemctl stop clusterd noded"},
