@@ -64,7 +64,7 @@ func TestAgentApart(t *testing.T) {
 
 // apart is a handle to an agent subprocess.
 type apart struct {
-	t       *testing.T
+	t       testing.TB
 	cmd     *exec.Cmd
 	in      io.Closer
 	answers chan string // one result line each; closed at the end of the output

@@ -19,7 +19,7 @@ import (
 // TestBackupsStayIncrementalThroughMoves checks that bitmaps migrate with all writes, also for a disk renamed
 // by a storage move, and that large bitmaps do not stall a migration.
 func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l, target := newLab(t, guest.Options{}), store.New(store.Options{Dir: t.TempDir()})
 	must := func(err error) {
 		t.Helper()

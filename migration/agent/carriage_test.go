@@ -49,7 +49,7 @@ func TestCarriages(t *testing.T) {
 // TestBandwidthLimit checks that a migration respects its bandwidth limit, and speeds up when the limit is
 // lifted.
 func TestBandwidthLimit(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	const limit = 4 << 20

@@ -31,7 +31,7 @@ func (l *lab) whenWaiting(act func(*agent.Source)) agent.Result {
 }
 
 func TestCopyBeginsWhenTargetForwards(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	if r := l.whenWaiting(func(s *agent.Source) { s.Cancel("test") }); r.Outcome != migration.Stayed {

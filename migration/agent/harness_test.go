@@ -1,4 +1,4 @@
-//quorate:tests drivers
+//quorate:tier test
 
 package agent_test
 
@@ -72,7 +72,7 @@ func (q *targetQEMU) Kill(ctx context.Context) error {
 
 // lab holds two nodes, a VM on shared storage, and a fake database.
 type lab struct {
-	t        *testing.T
+	t        testing.TB
 	settings vm.Settings
 	common   common
 	s1, s2   *node
@@ -98,7 +98,7 @@ const machine = "sql01"
 
 func (c common) folder() string { return filepath.Join(c.Root, machine) }
 
-func newLab(t *testing.T, o guest.Options) *lab {
+func newLab(t testing.TB, o guest.Options) *lab {
 	t.Helper()
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -131,7 +131,7 @@ func newLab(t *testing.T, o guest.Options) *lab {
 }
 
 // join returns the lab for use in a subprocess.
-func join(t *testing.T, c common) *lab {
+func join(t testing.TB, c common) *lab {
 	t.Helper()
 	l := &lab{t: t, common: c, tls: testTLS(t, c), log: zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))}
 	var err error
@@ -475,7 +475,7 @@ func (l *lab) explain(on *node) {
 // patience is the timeout for a guest without KVM on a busy host.
 const patience = time.Minute
 
-func until(t *testing.T, what string, cond func() bool, explain ...func()) {
+func until(t testing.TB, what string, cond func() bool, explain ...func()) {
 	t.Helper()
 	if !wait.True(patience, cond) {
 		for _, e := range explain {
@@ -486,7 +486,7 @@ func until(t *testing.T, what string, cond func() bool, explain ...func()) {
 }
 
 // newCertificate creates a certificate for both ends.
-func newCertificate(t *testing.T) (cert, key []byte) {
+func newCertificate(t testing.TB) (cert, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -508,7 +508,7 @@ func newCertificate(t *testing.T) (cert, key []byte) {
 
 // testTLS is a configuration for both ends, each demanding the other's
 // certificate.
-func testTLS(t *testing.T, c common) *tls.Config {
+func testTLS(t testing.TB, c common) *tls.Config {
 	t.Helper()
 	cert, err := x509.ParseCertificate(c.Cert)
 	if err != nil {

@@ -68,7 +68,7 @@ func (l *lab) holdsNoMore(before held) {
 }
 
 // children are the processes that this one has started and that are not gone.
-func children(t *testing.T) (n int) {
+func children(t testing.TB) (n int) {
 	t.Helper()
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil {

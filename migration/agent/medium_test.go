@@ -15,7 +15,7 @@ import (
 // TestVMMigratesWithItsISOImage checks that a VM migrates with its current ISO image, even if an
 // ejected image is gone, and that the target still has the drive.
 func TestVMMigratesWithItsISOImage(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{})
 	first, second := filepath.Join(t.TempDir(), "first.iso"), filepath.Join(t.TempDir(), "second.iso")
 	for _, path := range []string{first, second} {

@@ -14,7 +14,7 @@ import (
 var manyMoves = flag.Int("moves", 0, "how often TestManyMoves moves a busy machine")
 
 func TestThereAndBackTenTimes(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	on := l.s1

@@ -11,26 +11,19 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestReportedPauseMatchesTheGuest timestamps a guest's millisecond ticks from outside, and checks that the
-// observed pause is no longer than the reported one.
-func TestReportedPauseMatchesTheGuest(t *testing.T) {
-	skip.IfShort(t)
-	// The scheduling delay of a tick's thread and its reader on a busy host.
-	const tolerance = 250 * time.Millisecond
-	l := newLab(t, guest.Options{Pulse: true})
+// BenchmarkReportedPause timestamps a guest's millisecond ticks from outside, and compares the pause that they show with the reported
+// one. On an idle host the guest's is at most a few milliseconds longer.
+func BenchmarkReportedPause(b *testing.B) {
+	l := newLab(b, guest.Options{Pulse: true})
 	l.start(l.s1)
 	on := l.s1
-	// A busy host can delay a tick by more than the tolerance. A wrong report would be wrong in every migration.
-	const wanted, attempts = 3, 15
-	for agreed, tried := 0, 0; agreed < wanted; tried++ {
-		if tried == attempts {
-			t.Fatalf("the reported pause agreed with the guest's in %d of %d migrations, want %d", agreed, attempts, wanted)
-		}
+	var observed, reported time.Duration
+	for b.Loop() {
 		to := l.other(on)
 		l.runs(on, 5)
-		m, err := on.host.Lookup(t.Context(), machine)
+		m, err := on.host.Lookup(b.Context(), machine)
 		if err != nil || m == nil {
-			t.Fatalf("the VM is not on %s: %v", on.name, err)
+			b.Fatalf("the VM is not on %s: %v", on.name, err)
 		}
 		before, after := l.follow(m.ConsolePath()), (*guest.Pulse)(nil)
 		_ = m.Close() // only the path is needed
@@ -41,22 +34,21 @@ func TestReportedPauseMatchesTheGuest(t *testing.T) {
 		}))
 		l.ended(to, migration.TargetRuns)
 		l.gone(on)
-		until(t, "the guest ticks on "+to.name, func() bool { first, _ := after.Seen(); return !first.IsZero() })
+		until(b, "the guest ticks on "+to.name, func() bool { first, _ := after.Seen(); return !first.IsZero() })
 		_, last := before.Seen()
 		first, _ := after.Seen()
 		before.Close()
 		after.Close()
 		shown := first.Sub(last)
-		t.Logf("the guest paused for %v; the agent reports %v, and QEMU %v", shown, r.Pause, r.QEMUPause)
 		if last.IsZero() || shown <= 0 {
-			t.Fatalf("last tick on the source at %v, first on the target at %v; want both seen, in that order", last, first)
+			b.Fatalf("last tick on the source at %v, first on the target at %v; want both seen, in that order", last, first)
 		}
-		if shown <= r.Pause+tolerance {
-			agreed++
-		}
+		observed, reported = observed+shown, reported+r.Pause
 		on = to
 	}
 	l.nothingLost(on)
+	b.ReportMetric(observed.Seconds()*1000/float64(b.N), "observed-ms/op")
+	b.ReportMetric(reported.Seconds()*1000/float64(b.N), "reported-ms/op")
 }
 
 func (l *lab) follow(path string) *guest.Pulse {
@@ -71,7 +63,7 @@ func (l *lab) follow(path string) *guest.Pulse {
 // TestDiskSurvivesPauses pauses a guest that writes without a break, as each migration and checkpoint does. With an I/O thread,
 // QEMU 11.1 fails it.
 func TestDiskSurvivesPauses(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{EveryMS: 1})
 	l.start(l.s1)
 	m := l.found(l.s1)

@@ -15,7 +15,7 @@ import (
 // TestVMMigratesWithHotPluggedDisks checks that a VM migrates with its current disks, including
 // hot-plugged ones.
 func TestVMMigratesWithHotPluggedDisks(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	on := l.s1

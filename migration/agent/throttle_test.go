@@ -13,7 +13,7 @@ import (
 // TestThrottleRisesWhenQEMUHasAppliedIt checks the model's assumptions against QEMU. With rounds of seconds, the
 // second step is taken only if QEMU has accepted the first, applied all of it, and reported that.
 func TestThrottleRisesWhenQEMUHasAppliedIt(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{DirtyMiB: 20, HotMiB: 16})
 	l.start(l.s1)
 	var s *agent.Source

@@ -15,7 +15,7 @@ import (
 // TestTurn checks a queued migration with a prepared target as it proceeds, is cancelled, or loses either
 // process. Queue time is not part of its duration, and a failure leaves nothing behind.
 func TestTurn(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	for _, f := range []fault{

@@ -104,7 +104,7 @@ func (r *rig) withFakeAddresses(node uint64) (*testNode, *fakeAddresses) {
 // TestAddressGoesWithTheLease checks that an address is removed when the lease is lost, even while it is
 // being added.
 func TestAddressGoesWithTheLease(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	n, p := r.withFakeAddresses(1)
 	must(t, n.hold())
 	if st := n.fetchStatus(); !p.holds() || len(st.Addresses) != 1 || st.Addresses[0] != held.String() {
@@ -134,7 +134,7 @@ func TestAddressGoesWithTheLease(t *testing.T) {
 // TestMachinesAreHeldWhileAnInterfaceHangs checks that VMs are frozen without waiting for a hung network
 // driver, which may be the cause of the lost lease, and that the address is removed later.
 func TestMachinesAreHeldWhileAnInterfaceHangs(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	n, p := r.withFakeAddresses(1)
 	must(t, n.hold())
 	hangs, goesOn := make(chan struct{}), make(chan struct{})
@@ -164,7 +164,7 @@ func TestSharesGoAfterTheAddress(t *testing.T) {
 		"the lease is lost": func(r *rig, _ *testNode) { r.leader.set(r.leader.silent, 1, true) },
 		"noded ends":        func(_ *rig, n *testNode) { must(t, n.Stop(background)) },
 	} {
-		r := newRig(t)
+		r := newRigWithShortLease(t)
 		n, p := r.withFakeAddresses(1)
 		answered := make(chan bool, 2) // the cleanup runs again when noded stops
 		n.o.leftovers = []func(context.Context) error{func(context.Context) error { answered <- p.holds(); return nil }}
@@ -184,7 +184,7 @@ func TestSharesGoAfterTheAddress(t *testing.T) {
 // TestAddressDoesNotOutliveItsEpoch checks that an address authorized in an ended epoch is not added in the
 // next one, when it may belong to another node.
 func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	n, p := r.withFakeAddresses(1)
 	p.probing = func() {
 		r.expel(n)

@@ -29,7 +29,6 @@ func keysOn(t *testing.T, lun disk.LUN) []disk.Key {
 // repaired and adopted under another name. A volume of another cluster needs force.
 func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(30_000) // long enough for a busy test host
 	a := r.start(1, 1)
 	r.format(a)
 	path := r.attach(a, 0x101, a, 1)

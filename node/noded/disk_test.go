@@ -110,7 +110,7 @@ func mounted(t *testing.T, at string) bool {
 // TestDiskGoesToTheNextNode checks that a disk moves to another node with all synced data, both in a planned
 // move and after a lost lease with a write in progress, which is waited for.
 func TestDiskGoesToTheNextNode(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.formatDisk(a, 1, "ext4")
 	fa := r.takeDisk(a, 1)

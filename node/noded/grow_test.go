@@ -15,7 +15,6 @@ import (
 // old size can write beyond it and become the coordinator.
 func TestVolumeGrows(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(30_000) // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)

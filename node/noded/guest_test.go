@@ -53,7 +53,7 @@ func abandon(t *testing.T, n *testNode) {
 // TestGuest runs a real guest from the volume on node 2 while the coordinator is moved and killed in turn,
 // and checks that the guest sees no error and loses no write.
 func TestGuest(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("needs qemu-system-x86_64 (Debian package qemu-system-x86)")
 	}
@@ -62,7 +62,6 @@ func TestGuest(t *testing.T) {
 		t.Skip(err)
 	}
 	r, _ := newTarget(t)
-	r.leader.lease.Store(5000) // the guest competes for the CPUs
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)

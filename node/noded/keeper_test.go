@@ -24,7 +24,7 @@ import (
 // TestTwoNodes attaches a volume on two nodes, moves the coordinator, loses a node and continues, all through
 // the API.
 func TestTwoNodes(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	if _, err := b.api.Format(background,
@@ -88,7 +88,7 @@ func TestTwoNodes(t *testing.T) {
 // TestLeaseLost checks that no write reaches the LUN after the lease has expired, and that the VMs of a node that is then fenced are
 // killed before any pending request fails.
 func TestLeaseLost(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	a := r.start(1, 1)
 	r.format(a)
 	p := r.attach(a, 0x101, a, 1)
@@ -185,7 +185,7 @@ func TestRelease(t *testing.T) {
 // TestUncleanRelease checks that a node with an unanswered write reports that it has stopped only after a LUN
 // reset has ended that write.
 func TestUncleanRelease(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	a := r.start(1, 1)
 	r.format(a)
 	p := r.attach(a, 0x101, a, 1)

@@ -30,7 +30,6 @@ func TestOverKernelDevices(t *testing.T) {
 func TestInside(t *testing.T) {
 	scsivm.Inside(t)
 	r := newRig(t)
-	r.leader.lease.Store(5000) // the CPU is emulated
 	r.urls = map[uint64]string{1: scsivm.Path(t, 0), 2: scsivm.Path(t, 1)}
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)

@@ -38,9 +38,8 @@ type outageRig struct {
 
 func newOutageRig(t *testing.T, storageLeases bool) *outageRig {
 	t.Helper()
-	r := &outageRig{rig: newRig(t)}
+	r := &outageRig{rig: newRigWithShortLease(t)}
 	r.storageLeases = storageLeases
-	r.leader.lease.Store(1500)
 	r.a, r.b = r.start(1, 1), r.start(2, 1)
 	r.b.kills = func() { r.kills.Add(1) }
 	r.format(r.a)

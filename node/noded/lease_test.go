@@ -38,7 +38,7 @@ func TestLeaseIsCappedByConfiguration(t *testing.T) {
 // TestLeaseIsRenewedWhileANetworkIsCut checks that the lease stays valid while one of the leader's addresses
 // drops all requests.
 func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	cut, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and never responds
 	must(t, err)
 	t.Cleanup(func() { _ = cut.Close() })
@@ -50,7 +50,7 @@ func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 		return r.leader.asked[1]
 	}
 	const leases = 4
-	enough := asked() + leases*leaseMs/heartbeatMs
+	enough := asked() + leases*shortLeaseMs/heartbeatMs
 	wait.For(t, "it has asked for some leases long", func() bool { return asked() >= enough })
 	if st := n.fetchStatus(); st.State != string(active) || st.Lapse != nil {
 		t.Fatalf("status with one network cut = %v, want active and no lapse", st)
@@ -60,7 +60,7 @@ func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 // TestNextEpochWaitsForTheMountsOfTheLast checks that a volume attached in a new epoch, while the lost lease
 // is still being handled, is not removed with the old epoch's mounts.
 func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	n := r.start(1, 1)
 	r.format(n)
 	r.attach(n, 0x101, n, 1)

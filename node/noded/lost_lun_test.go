@@ -37,7 +37,6 @@ func (n *testNode) volume1() *keeperpb.VolumeStatus {
 // possibly in flight.
 func TestLUNThatIsGoneIsALostPath(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(30_000) // long enough for a busy test host
 	a := r.start(1, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)
@@ -71,7 +70,6 @@ func TestLUNThatIsGoneIsALostPath(t *testing.T) {
 // the cluster may still use it, and do not affect another volume with the same name.
 func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(30_000)
 	var gone atomic.Bool
 	r.adjust = func(o *Options) {
 		open := o.OpenLUN
@@ -119,7 +117,6 @@ func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 // volume nor stopping the node.
 func TestUnresponsiveLUNBlocksNoOtherVolume(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(30_000)
 	asked := make(chan struct{}, 1)
 	r.adjust = func(o *Options) {
 		open := o.OpenLUN

@@ -18,7 +18,6 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 		skip.NotApplicable(t, "the cables make two portal groups of tgt's one; host/disk/iscsi tries LIO's")
 	}
 	r, _ := newTarget(t)
-	r.leader.lease.Store(5000) // long enough for a busy test host
 	portal, name, lun, err := iscsi.ParseURL(r.url)
 	must(t, err)
 	one, two := tgttest.NewCable(t, portal, 0), tgttest.NewCable(t, portal, 1)

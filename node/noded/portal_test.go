@@ -49,7 +49,6 @@ func TestRedirectionWithACHAPUserForEachNode(t *testing.T) {
 		skip.NotApplicable(t, "the relay is made for tgt")
 	}
 	r, quirk := newRig(t), tgttest.UserForEachNode
-	r.leader.lease.Store(5000) // long enough for a busy test host
 	_, portal := tgttest.Start(t, tgt.Options{
 		IQN: target, User: tgttest.CHAPUser, Password: tgttest.CHAPPassword,
 		LUNs: []tgt.LUN{{Number: 1, Name: "V", Size: 1 << 30, ID: "6000000000000002", Serial: "F1"}},

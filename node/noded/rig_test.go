@@ -79,10 +79,11 @@ func (l *leader) set(m map[uint64]bool, node uint64, on bool) {
 	m[node] = on
 }
 
-// Timing of the tests' leases, in milliseconds.
+// Timing of the tests' leases, in milliseconds. leaseMs outlasts every stall of a busy host.
 const (
-	leaseMs     = 600
-	heartbeatMs = 50
+	leaseMs      = 60_000
+	shortLeaseMs = 1500
+	heartbeatMs  = 50
 )
 
 // rig is a cluster of keepers with one LUN.
@@ -147,6 +148,14 @@ func newRig(t *testing.T) *rig {
 	go func() { _ = s.Serve(tls.NewListener(l, id.ServerTLS("http/1.1"))) }()
 	t.Cleanup(func() { _ = s.Close() })
 	r.peer = l.Addr().String()
+	return r
+}
+
+// newRigWithShortLease is for tests that wait until a lease has expired.
+func newRigWithShortLease(t *testing.T) *rig {
+	t.Helper()
+	r := newRig(t)
+	r.leader.lease.Store(shortLeaseMs)
 	return r
 }
 

@@ -63,7 +63,7 @@ func (c *cgroups) state() (there, shut bool, running int) {
 // TestServicesEndWithTheLease checks that services are killed when the lease ends or if started without one,
 // and can run again under the next lease.
 func TestServicesEndWithTheLease(t *testing.T) {
-	r := newRig(t)
+	r := newRigWithShortLease(t)
 	c := &cgroups{}
 	r.services = c
 	n := r.start(1, 1)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
 
 	"quorate/node/noded/keeperpb"
 	"quorate/test/kit/skip"
@@ -25,9 +26,6 @@ const target = "iqn.2026-11.io.quorate:keeper"
 func newTarget(t *testing.T) (*rig, tgttest.Target) {
 	t.Helper()
 	r := newRig(t)
-	if tgttest.LIO() {
-		r.leader.lease.Store(5000) // the target's VM can starve a short lease
-	}
 	tg, portal := tgttest.Start(t, tgt.Options{
 		IQN:  target,
 		LUNs: []tgt.LUN{{Number: 1, Name: "V", Size: 1 << 40, ID: "6000000000000002", Serial: "F1"}},
@@ -36,19 +34,17 @@ func newTarget(t *testing.T) (*rig, tgttest.Target) {
 	return r, tg
 }
 
-// TestTarget checks a real target: a large LUN is formatted quickly, two nodes use it over iSCSI, the target
+// TestTarget checks a real target: a large LUN is formatted with few writes, two nodes use it over iSCSI, the target
 // restarts and forgets all keys during writes, and a writing node is fenced and replaced.
 func TestTarget(t *testing.T) {
 	r, tg := newTarget(t)
 	a, b := r.start(1, 1), r.start(2, 1)
-	begin := time.Now()
 	r.format(a)
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("Format took %v, want at most 5 s", took)
+	var lunFile unix.Stat_t
+	must(t, unix.Stat(tg.File(1), &lunFile))
+	if written := lunFile.Blocks * 512; written > lunFile.Size/1000 {
+		t.Errorf("Format wrote %d of the LUN's %d bytes, want at most a thousandth", written, lunFile.Size)
 	}
-	st, err := os.Stat(tg.File(1))
-	must(t, err)
-	t.Logf("formatted %d bytes in %v", st.Size(), time.Since(begin))
 	pa := r.attach(a, 0x101, a, 1)
 	pb := r.attach(b, 0x102, a, 1)
 	r.coordinate(a, 1)
@@ -71,10 +67,8 @@ func TestTarget(t *testing.T) {
 	// Node 1, the coordinator, loses contact with the leader. Node 2 fences it and takes over, keeping its
 	// own file open.
 	r.expel(a)
-	begin = time.Now()
 	_, err = b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)
-	fencedIn := time.Since(begin)
 	// The agent repeats this call too. QEMU's network delivers logins late that were abandoned while LIO restarted,
 	// and each of them ends the node's session.
 	must(t, wait.Poll(t.Context(), time.Minute, func() error {
@@ -83,7 +77,6 @@ func TestTarget(t *testing.T) {
 	}))
 	r.attach(b, 0x102, b, 2)
 	must(t, os.WriteFile(filepath.Join(pb, "z"), []byte("new coordinator"), 0o600))
-	t.Logf("fenced in %v, writing again after %v", fencedIn, time.Since(begin))
 	_, err = f.WriteAt([]byte("goes on"), 1<<20)
 	must(t, err)
 	must(t, f.Close())
@@ -101,14 +94,13 @@ func TestTarget(t *testing.T) {
 
 // TestQEMU writes and verifies data through the mounts with QEMU's own tools.
 func TestQEMU(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	for _, tool := range []string{"qemu-img", "qemu-io"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("needs %s (Debian package qemu-utils)", tool)
 		}
 	}
 	r, _ := newTarget(t)
-	r.leader.lease.Store(time.Minute.Milliseconds()) // this much I/O can starve a short lease on a small host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa := r.attach(a, 0x101, a, 1)

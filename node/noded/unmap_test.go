@@ -40,7 +40,6 @@ func (n *testNode) unmapStatus() *keeperpb.UnmapStatus {
 
 // twoNodes attaches a new volume on two nodes. The first coordinates it, and holds the reservation.
 func (r *rig) twoNodes() (a, b *testNode) {
-	r.leader.lease.Store(60_000) // long enough for a busy test host
 	a, b = r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)

@@ -75,7 +75,7 @@ type workloads struct {
 
 // guardedNode returns a node with a fake watchdog and adjustable workloads.
 func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
-	r = newRig(t)
+	r = newRigWithShortLease(t)
 	d = &dog{}
 	has = &workloads{}
 	r.services = &has.services

@@ -66,7 +66,6 @@ func shows(t *testing.T, path string, want byte) {
 // writes directly with the same key.
 func TestRedirectedByItsKey(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(5000) // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -100,7 +99,6 @@ func TestRedirectedByItsKey(t *testing.T) {
 // overwrite newer data when the path returns.
 func TestLateWriteOfARedirectedNode(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease.Store(5000) // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -149,10 +148,9 @@ func TestSilentClusterdTimesOut(t *testing.T) {
 			t.Errorf("%q with a hung clusterd = %+v, want status 7 and a timeout message", line, r)
 		}
 	}
-	began := time.Now()
-	f.run(t, "__complete", "vm", "start", "")
-	if took := time.Since(began); took > 3*time.Second {
-		t.Errorf("completion with a hung clusterd took %v, want at most 3s", took)
+	// The command's own timeout would outlast the test, so completion must use a shorter one.
+	if r := f.run(t, "__complete", "vm", "start", "--timeout", "24h", ""); r.status != 0 || strings.Contains(r.out, "web1") {
+		t.Errorf("completion with a hung clusterd = %+v, want status 0 and no names", r)
 	}
 }
 

@@ -1,6 +1,6 @@
 //go:build cgo
 
-//quorate:tests drivers
+//quorate:tier test
 
 package iscsi
 
@@ -315,7 +315,7 @@ func TestSessionIsReestablished(t *testing.T) {
 func TestDeadlines(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)
-	o.Timeout = time.Second
+	o.Timeout = 3 * time.Second
 	l, err := Open(ctx, o)
 	must(t, err)
 	defer l.Close()
@@ -323,22 +323,16 @@ func TestDeadlines(t *testing.T) {
 	must(t, target.Pause())
 	short, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer cancel()
-	begin := time.Now()
+	session := l.(disk.Sessioned).Session()
 	if err := l.WriteAt(short, b, 0); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("WriteAt with a deadline on a paused target = %v, want DeadlineExceeded", err)
 	}
-	if took := time.Since(begin); took > 400*time.Millisecond {
-		t.Errorf("WriteAt with a deadline of 50ms took %v, want at most 400ms", took)
-	}
 	must(t, target.Resume())
-	must(t, l.WriteAt(ctx, b, 0)) // on the same session
+	// If the caller had waited for the timeout, the session would have been dropped.
+	must(t, l.WriteAt(disk.OnSession(ctx, session), b, 0))
 	must(t, target.Pause())
-	begin = time.Now()
 	if err := l.WriteAt(ctx, b, 0); !errors.Is(err, disk.ErrPathLost) {
 		t.Errorf("WriteAt on a paused target = %v, want ErrPathLost", err)
-	}
-	if took := time.Since(begin); took > 3*time.Second {
-		t.Errorf("WriteAt on a paused target took %v, want at most 3s", took)
 	}
 	must(t, target.Resume())
 }

@@ -1,5 +1,5 @@
 // Package skip marks the skips that CI accepts. A plain t.Skip is for a missing program or privilege, and fails
-// in CI, where the Makefile has installed everything (see test/runner).
+// in CI, where the Makefile has installed everything (see test/results).
 package skip
 
 import (
@@ -11,6 +11,9 @@ import (
 
 // allEnv is set by `make soak SUITE=slow`.
 const allEnv = "QUORATE_ALL"
+
+// suiteEnv is the name of the running suite, if its tests declare it by UnlessSuite.
+const suiteEnv = "QUORATE_SUITE"
 
 // serversEnv is set by `make soak SUITE=with-servers`, which runs the tests whose names end in serverSuffix.
 const (
@@ -43,6 +46,15 @@ func Slow(t testing.TB) {
 	t.Helper()
 	if !All() {
 		OnRequest(t, "the test is slow; run `make soak SUITE=slow`, or set %s=1", allEnv)
+	}
+}
+
+// UnlessSuite keeps a test out of `make test`, and declares the suite of `make test-release` that runs it. The suite finds its tests by
+// searching the source, so the call must be in the test's own function, with a literal name.
+func UnlessSuite(t testing.TB, suite string) {
+	t.Helper()
+	if os.Getenv(suiteEnv) != suite && !All() {
+		OnRequest(t, "run `make soak SUITE=%s`, or set %s=%[1]s", suite, suiteEnv)
 	}
 }
 
