@@ -10,20 +10,21 @@ RELEASE := $(shell cat VERSION)
 VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --dirty=. 2>/dev/null | grep -qx 'v$(RELEASE)' || \
 	TZ=UTC git show -s --abbrev=8 --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
-# A package whose tests are not quick says so in one of its test files, by a line `//quorate:tests KIND` (CONTRIBUTING.md).
-declaring = $(patsubst %/,./%,$(sort $(dir $(shell git grep --untracked -lE '^//quorate:tests ($(1))$$' -- '*_test.go'))))
-QUICK = $(filter-out $(patsubst ./%,quorate/%,$(call declaring,[a-z]+)),$(shell $(GO) list ./...))
-# A lab can fail from load alone. So can node/noded, whose leases last 0.6 s.
-RETRY := -retry '^quorate/(test/(e2e|scenarios|chaos|lab|trio)|node/noded)$$'
+# packages_with returns the packages that have a match of a regular expression in their tests.
+packages_with = $(patsubst %/,./%,$(sort $(dir $(shell git grep --untracked -lE '$(1)' -- '*_test.go'))))
+# A package whose tests are not quick declares that (CONTRIBUTING.md).
+NOT_QUICK = $(call packages_with,^//quorate:tier test$$)
+QUICK     = $(filter-out $(patsubst ./%,quorate/%,$(NOT_QUICK)),$(shell $(GO) list ./...))
 # The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
 SIM_FRESH ?= 3
 SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
 # The linter is pinned here and not by a tool line in go.mod, where its modules would choose versions for the product's own.
 LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
-# If CI is set, a test that is skipped for a missing program or privilege fails the run.
-RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST)) $(if $(EVENTS),-log $(EVENTS))
-TEST         := $(RUNNER) -- -count=1 -vet=off
-VERBOSE_TEST := $(RUNNER) -v -- -count=1 -vet=off
+# Each target keeps the events of its tests in a file. test/results fails a run in which tests were wrongly left out.
+gotestsum = $(GO) tool gotestsum --format=$(1) --format-hide-empty-pkg --hide-summary=skipped --jsonfile=$(BIN)/events/$@.json \
+	--post-run-command='$(GO) run ./test/results' -- -vet=off
+TEST         = $(call gotestsum,pkgname) -count=1
+VERBOSE_TEST = $(call gotestsum,standard-verbose) -count=1
 
 # The oldest supported release of Node.js, as in node/web/tools/package.json. Debian's package is older, so it is not installed.
 NODE_MAJOR := 26
@@ -97,14 +98,13 @@ demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM
 
 .PHONY: quick
 quick: deps ## the tests that need no root, QEMU, browser or real time; RACE=1 under the race detector
-	@$(RUNNER) -- -short -vet=off -p=4 $(if $(RACE),-race) $(QUICK)
+	@$(call gotestsum,pkgname) -short -p=4 $(if $(RACE),-race) $(QUICK)
 
 .PHONY: test
-test: test-deps build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
-	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) $(RETRY) -- \
-	  -background -count=1 -vet=off -p=2 -timeout=$(if $(QUORATE_ALL),180m,60m) $(call declaring,computing) + \
-	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(call declaring,lab) + \
-	  -count=1 -vet=off -p=3 -parallel=4 -timeout=$(if $(QUORATE_ALL),60m,25m) $(call declaring,drivers) ./...
+test: test-deps build ## the quick tests, the simulator, the drivers, three nodes in one process, the console, and the main scenarios
+	@# The long packages come first, so that the short ones fill the time in which those wait.
+	@SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(TEST) -p=5 -parallel=3 -timeout=$(if $(QUORATE_ALL),180m,40m) \
+	  $(filter ./test/%,$(NOT_QUICK)) $(NOT_QUICK) ./...
 
 .PHONY: test-release
 test-release: ## what a release must pass; continues an interrupted run; SUITES=names for some of them, TABLE=1 for the results so far
@@ -129,10 +129,12 @@ lint: test-deps ## format, lint with the checks of go vet, types of scripts, gen
 	@$(MAKE) --no-print-directory fresh
 	GOGC=300 $(GO) run $(LINT) run ./...
 	cd node/web/tools && npm run --silent check
+	mypy --strict --cache-dir=/dev/null contrib/examples
+	cd contrib/ansible && ansible-lint --offline --nocolor quorate.yml inventory.yml roles/quorate
 
 .PHONY: accessible
 accessible: test-deps ## the accessibility of the console's pages, in a browser
-	QUORATE_ALL=1 $(TEST) -timeout=30m ./node/web -run=TestPagesAreAccessible
+	QUORATE_ALL=1 $(TEST) -timeout=30m ./node/web -run='PagesAreAccessible$$'
 
 .PHONY: sim
 sim: deps ## simulate clusters: the fixed seeds, or SEED=n with its event log
@@ -146,6 +148,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(GO) run ./test/bench/takeover
 	$(GO) run ./test/bench/migration
 	test/newer-qemu $(GO) run ./test/bench/migration -pauses 15
+	$(GO) test -run '^$$' -bench ReportedPause -benchtime 15x ./migration/agent
 	$(GO) build -o $(BIN)/ ./test/bench/consensus
 	$(BIN)/consensus
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus

@@ -1,4 +1,4 @@
-//quorate:tests computing
+//quorate:tier test
 
 package test
 

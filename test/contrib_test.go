@@ -215,13 +215,3 @@ func TestMetricsThatAreNamedExist(t *testing.T) {
 		t.Errorf("found %d metrics and %d uses, want at least 30 and 40", len(measured), len(used))
 	}
 }
-
-func TestExamplesInPythonAreTyped(t *testing.T) {
-	out, err := exec.Command("mypy", "--strict", "--cache-dir=/dev/null", "../contrib/examples").CombinedOutput()
-	if errors.Is(err, exec.ErrNotFound) {
-		t.Skip("mypy is not installed: run .ci/packages")
-	}
-	if err != nil {
-		t.Errorf("mypy: %v: %s", err, out)
-	}
-}

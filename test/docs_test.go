@@ -95,6 +95,7 @@ func anchors(page string) map[string]bool {
 }
 
 func TestDocumentsLinkToWhatExists(t *testing.T) {
+	anchorsOf := map[string]map[string]bool{}
 	for _, page := range documents(t) {
 		b, err := os.ReadFile(page)
 		if err != nil {
@@ -113,7 +114,14 @@ func TestDocumentsLinkToWhatExists(t *testing.T) {
 			if m[2] == "" || there.IsDir() {
 				continue
 			}
-			if text, err := os.ReadFile(to); err != nil || !anchors(string(text))[m[2]] {
+			if anchorsOf[to] == nil {
+				text, err := os.ReadFile(to)
+				if err != nil {
+					t.Fatal(err)
+				}
+				anchorsOf[to] = anchors(string(text))
+			}
+			if !anchorsOf[to][m[2]] {
 				t.Errorf("%s links to %s, which has no heading #%s", page, to, m[2])
 			}
 		}

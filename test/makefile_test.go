@@ -43,7 +43,7 @@ func TestNamedSuitesExist(t *testing.T) {
 func TestTargetsInstallPackagesBeforeTheyCompile(t *testing.T) {
 	makefile := readMakefiles(t)
 	exempt := []string{"test-release"} // it compiles only test/gate, which needs no package
-	compiles := regexp.MustCompile(`\$\((GO|RUNNER|TEST|VERBOSE_TEST)\)`)
+	compiles := regexp.MustCompile(`\$\((GO|DECLARED|TEST|VERBOSE_TEST|call gotestsum,[a-z-]+)\)`)
 	prerequisites, preparation := map[string][]string{}, map[string]string{}
 	var compiling []string
 	for _, rule := range makeRule.FindAllStringSubmatch(makefile, -1) {

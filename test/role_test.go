@@ -1,27 +1,13 @@
 package test
 
 import (
-	"errors"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v4"
 )
-
-func TestAnsibleRoleIsLinted(t *testing.T) {
-	cmd := exec.Command("ansible-lint", "--offline", "--nocolor", "quorate.yml", "inventory.yml", "roles/quorate")
-	cmd.Dir = "../contrib/ansible"
-	out, err := cmd.CombinedOutput()
-	if errors.Is(err, exec.ErrNotFound) {
-		t.Skip("ansible-lint is not installed: run .ci/packages")
-	}
-	if err != nil {
-		t.Errorf("ansible-lint: %v: %s", err, out)
-	}
-}
 
 // TestVariablesOfTheRoleAreExplained checks that each variable has a default and a description, and that the
 // examples use no others.

@@ -6,8 +6,33 @@ WITH_QEMU := ./resources/vm/... ./host/qemu/qmp ./host/qemu/qemucaps ./host/qemu
 # The product's packages that start goroutines or use locks, in their code or in their tests.
 CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\b|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
 # The packages with tests that need a server.
-WITH_SERVERS = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^func Test\w+WithServer\b' -- '*_test.go'))))
+WITH_SERVERS = $(call packages_with,^func Test\w+WithServer\b)
 RACE_FLAGS ?= -short
+
+empty :=
+space := $(empty) $(empty)
+comma := ,
+
+# DECLARED runs the tests that declare the target's suite by skip.UnlessSuite. `git grep -p` prints the function around each match.
+DECLARATION = skip\.UnlessSuite\(t, "$(@:suite-%=%)"\)
+DECLARING   = $(shell git grep --untracked -hpE '$(DECLARATION)' -- '*_test.go' | grep -oP '^func \KTest\w+')
+DECLARED    = QUORATE_SUITE=$(@:suite-%=%) $(TEST) -timeout=60m -run='^($(subst $(space),|,$(DECLARING)))$$' \
+	$(call packages_with,$(DECLARATION))
+
+suite-drivers: test-deps ## the further tests of the drivers, most of them with Linux as the guest
+	$(DECLARED) -p=2
+
+suite-console: test-deps build ## the further tests of the console: each form against its command, the screen of a VM
+	$(DECLARED) -parallel=3
+
+suite-e2e: test-deps ## everyday administration on the lab, and the longest tests of three nodes
+	$(DECLARED) -p=1 -parallel=3
+
+suite-downloads: test-deps ## the contents of the .deb, the .rpm, the archives and `make install`
+	$(DECLARED)
+
+suite-stored-data: lab-deps ## the data that each release has stored, the upgrades from them, and their Go packages
+	$(DECLARED) -p=1 -parallel=2
 
 suite-with-servers: ## the tests that need sshd, PostgreSQL, Samba, OpenLDAP or Pebble; their packages are installed, and may start these servers
 	@.ci/packages --servers
@@ -34,17 +59,14 @@ suite-chaos: lab-deps ## random commands and faults on the lab; SEED=n MINUTES=5
 	  -faults='$(or $(FAULTS),all)' -without='$(WITHOUT)' -bin='$(abspath $(PROGRAMS))'
 
 suite-race: test-deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
-	$(RUNNER) -- -race $(RACE_FLAGS) -count=1 -vet=off -p=3 -parallel=4 -timeout=$(if $(RACE_FLAGS),40m,80m) $(CONCURRENT)
+	$(TEST) -race $(RACE_FLAGS) -p=3 -parallel=4 -timeout=$(if $(RACE_FLAGS),40m,80m) $(CONCURRENT)
 
 suite-mutants: deps ## inject one bug at a time into the product: the simulator must detect each
 	$(VERBOSE_TEST) -tags=mutants ./test/sim -run=TestMutantsAreCaught -timeout=60m
 	$(VERBOSE_TEST) -tags=mutants ./node/api -run=TestMutantsAreCaught
 
 # The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
-PURE  := ./cluster ./node/noded/lease/storagelease ./quorum ./migration ./csv ./csv/volume ./resources
-empty :=
-space := $(empty) $(empty)
-comma := ,
+PURE := ./cluster ./node/noded/lease/storagelease ./quorum ./migration ./csv ./csv/volume ./resources
 
 suite-cover: deps ## coverage of the decision logic by its tests and the simulator: at least 90 %; MISSING=1 lists uncovered lines
 	@mkdir -p $(BIN)
@@ -102,7 +124,7 @@ suite-appliance: lab-deps iso-deps ## the ISO image on two emulated servers: ins
 
 suite-newer-qemu: lab-deps build ## the tests of VMs with the QEMU of Debian 13's backports, which crashes at deprecated commands: 10 minutes
 	@.ci/packages --tests
-	test/newer-qemu $(TEST) -p=2 -timeout=40m $(WITH_QEMU)
+	QUORATE_SUITE=drivers test/newer-qemu $(TEST) -p=2 -timeout=40m $(WITH_QEMU)
 
 suite-real-provider: deps ## signing in through Glewlwyd of Debian 13, a provider of OpenID Connect; needs root: 1 minute
 	test/real-provider $(VERBOSE_TEST) ./node/clusterd -run=TestRealProvider
@@ -131,8 +153,5 @@ suite-power: lab-deps ## a volume's coordinator, a node, or all lose power betwe
 suite-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, stopped, the target restarted, on two paths, RUNS=100 of each
 	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(VERBOSE_TEST) -timeout=60m ./host/disk/iscsi -run=TestLateWrites
 
-suite-stored-data: lab-deps ## the data that each release has stored, and the upgrades from them
-	QUORATE_ALL=1 $(VERBOSE_TEST) -timeout=60m -parallel=2 ./test/e2e -run='^Test(DataOf|RollingUpgrade|UpgradeOfTheLeader|UpgradeFromAnOlder)'
-
-suite-slow: ## `make test` with its slow tests, and without a retry: over an hour
-	@$(MAKE) --no-print-directory test QUORATE_ALL=1 QUORATE_GUEST=1 SIM_FRESH=30 RETRY=
+suite-slow: ## `make test` with the tests that declare a suite or are slow: over an hour
+	@$(MAKE) --no-print-directory test QUORATE_ALL=1 QUORATE_GUEST=1 SIM_FRESH=30

@@ -483,6 +483,7 @@ var formsOfOtherCalls = map[string]string{
 }
 
 func TestFormsShowTheirOwnCommands(t *testing.T) {
+	skip.UnlessSuite(t, "console")
 	program := buildClusterctl(t)
 	c, _ := serve(t, &fake{})
 	for _, name := range slices.Sorted(maps.Keys(c.server.Wizards)) {
@@ -518,6 +519,7 @@ var (
 
 // TestPagesShowTheirOwnCommands follows all links. It presses each button, and checks every other command that a page names.
 func TestPagesShowTheirOwnCommands(t *testing.T) {
+	skip.UnlessSuite(t, "console")
 	d := newDesk(t, buildClusterctl(t))
 	seen, pressed := map[string]bool{}, map[string]bool{}
 	isNew := func(text string) bool {

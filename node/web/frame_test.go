@@ -12,9 +12,11 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	chromium "quorate/test/browser"
+	"quorate/test/kit/skip"
 )
 
 func TestVerdictFollowsTheClusterOnEveryKindOfPage(t *testing.T) {
+	skip.UnlessSuite(t, "console")
 	for _, path := range []string{"/machines", "/wizard?do=machine"} {
 		f := &fake{plain: true}
 		c, s := serve(t, f)

@@ -63,7 +63,7 @@ func bootWithTablet(t *testing.T, dir string) *vm.Machine {
 
 // TestClickInABrowserArrivesAtItsPlace checks that the guest gets a click where the user sees the pointer.
 func TestClickInABrowserArrivesAtItsPlace(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "console")
 	if _, err := files.Open("static/lib/novnc/core/rfb.js"); err != nil {
 		t.Skip("noVNC is not here; run `make build` with npm")
 	}

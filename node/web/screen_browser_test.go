@@ -15,6 +15,7 @@ import (
 
 	"quorate/cluster/access"
 	chromium "quorate/test/browser"
+	"quorate/test/kit/skip"
 )
 
 // picture is true when noVNC shows something brighter than the surroundings of the screen.
@@ -28,6 +29,7 @@ const works = `document.querySelector(".link")?.textContent === ""`
 
 // TestScreenInABrowser uses the screen and the serial console of a real VM in a browser.
 func TestScreenInABrowser(t *testing.T) {
+	skip.UnlessSuite(t, "console")
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}

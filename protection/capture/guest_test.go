@@ -1,4 +1,4 @@
-//quorate:tests drivers
+//quorate:tier test
 
 package capture_test
 
@@ -114,7 +114,7 @@ func (l *lab) frozen() bool {
 }
 
 func TestRealGuest(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	l := newGuest(t)
 	o := l.options()
 	o.Files = func(context.Context) (map[string][]byte, error) {

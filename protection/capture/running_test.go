@@ -253,7 +253,7 @@ func (l *lab) dyingAfter(last func(command string) bool) dying {
 }
 
 func TestCleanRemovesWhatAnyCrashLeaves(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	withEachQEMU(t, cleanRemovesWhatAnyCrashLeaves)
 }
 

@@ -17,7 +17,7 @@ import (
 // TestImportedMachineBoots boots an imported VM from SATA. The guest has only virtio drivers, so it reports a
 // missing disk, which shows that the firmware loaded it from there.
 func TestImportedMachineBoots(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	img, err := guest.Build(t.Context(), guest.Options{})
 	if err != nil {
 		t.Skipf("no guest; it needs Debian's %v and a network: %v", guest.Packages, err)

@@ -230,7 +230,7 @@ func (v *hotVM) saveAndResume(history []string) {
 }
 
 func TestDevicesEqualTheRecordAfterAnyHotChanges(t *testing.T) {
-	skip.IfShort(t)
+	skip.UnlessSuite(t, "drivers")
 	seeds := uint64(4)
 	if skip.All() {
 		seeds = 40

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 // allocated is the space that an image takes up, in bytes.
@@ -59,6 +60,7 @@ func discards(t *testing.T, m *vm.Machine, node, image string) {
 
 // TestTrimMakesTheImageSmaller checks that a trim shrinks the image, also after a storage move.
 func TestTrimMakesTheImageSmaller(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	m := start(t, newHost(t, runDir(t)), l)
 	discards(t, m, "disk101", filepath.Join(l.folder, l.settings.Disks[0].Path))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -38,6 +39,7 @@ func holdDiskMirror(t *testing.T, m *vm.Machine, volume string, id uint64) vm.Di
 }
 
 func TestDiskOfAWritingVMMovesAndReturns(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l, dir := newLab(t), runDir(t)
 	home, other := filepath.Base(filepath.Dir(l.folder)), filepath.Base(t.TempDir())
 	m := start(t, newHost(t, dir), l)

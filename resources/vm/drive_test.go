@@ -9,6 +9,7 @@ import (
 
 	"quorate/host/qemu/qmp"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 )
 
 // medium creates a file that can serve as an ISO image.
@@ -85,6 +86,7 @@ func (d *drive) goesOn() {
 // TestISOIsChangedWhileTheVMRuns checks that the CD drive contains the requested ISO image, and that
 // no other file stays open.
 func TestISOIsChangedWhileTheVMRuns(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	d := newDrive(t)
 	d.has("started", d.first)
 	d.change("")
@@ -103,6 +105,7 @@ func TestISOIsChangedWhileTheVMRuns(t *testing.T) {
 
 // TestInterruptedISOChange checks that the next change succeeds after an interruption at any step.
 func TestInterruptedISOChange(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	d := newDrive(t)
 	d.goesOn() // a booting guest would close the tray between the steps
 	q, err := d.m.Monitor(t.Context())

@@ -7,6 +7,7 @@ import (
 
 	"quorate/host/qemu/qga"
 	"quorate/resources/vm"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -14,6 +15,7 @@ import (
 // keeps its port open without responding, and that a reset closes the port until the guest is up again. A VM
 // that was started without a port has no agent.
 func TestGuestAgentIsReached(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	l.settings.GuestAgent = true
 	m := start(t, newHost(t, runDir(t)), l)

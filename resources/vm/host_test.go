@@ -1,4 +1,4 @@
-//quorate:tests drivers
+//quorate:tier test
 
 package vm_test
 
@@ -214,6 +214,7 @@ func TestVMLifecycle(t *testing.T) {
 }
 
 func TestPowerCut(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	h := newHost(t, runDir(t))
 	m := start(t, h, l)

@@ -15,6 +15,7 @@ import (
 	"quorate/host/qemu/qga"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 
 	"github.com/vishvananda/netlink"
@@ -116,6 +117,7 @@ func TestDiskHotplug(t *testing.T) {
 // TestAddedDiskMovesWithTheVM checks that a hot-plugged disk moves with the VM, and can be changed in
 // the new directory.
 func TestAddedDiskMovesWithTheVM(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
 	ticks(t, m, 5)
@@ -131,6 +133,7 @@ func TestAddedDiskMovesWithTheVM(t *testing.T) {
 
 // TestChangeThatFailsChangesNothing checks that a failed change has no effect, whichever step fails.
 func TestChangeThatFailsChangesNothing(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
 	locked := filepath.Join(l.folder, "locked.raw")
@@ -186,6 +189,7 @@ func settingsText(t *testing.T, l lab) string {
 // TestChangeWaitsForTheNextStart covers a guest or QEMU that does not cooperate. Until the next start, the VM
 // keeps its devices across migrations.
 func TestChangeWaitsForTheNextStart(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	// Use a long QMP timeout, so that a busy host is not mistaken for a hung QEMU.
 	h, err := vm.NewHost(vm.Options{RunDir: runDir(t), Accel: vm.AccelTCG, QMPTimeout: time.Minute})
@@ -397,6 +401,7 @@ func TestDiskFullWhileAMachineIsChanged(t *testing.T) {
 // TestNICHotplug checks that NICs can be hot-plugged, removed and connected to another
 // network, and that a MAC address that is in use is refused.
 func TestNICHotplug(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	inNamespace(t)
 	if _, err := os.Stat("/dev/net/tun"); err != nil {

@@ -102,6 +102,7 @@ func TestStorageMoveAndBack(t *testing.T) {
 // TestMirrorIsCancelled cancels a mirror at each stage. The VM must continue with its old disks, and the new
 // directory must be removable.
 func TestMirrorIsCancelled(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	h := newHost(t, runDir(t))
 	m := start(t, h, l)
@@ -142,6 +143,7 @@ func TestMirrorIsCancelled(t *testing.T) {
 // TestMirrorSurvivesItsCaller checks that another process can find a VM with held mirrors, and continue it
 // with either set of disks.
 func TestMirrorSurvivesItsCaller(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l, dir := newLab(t), runDir(t)
 	m := start(t, newHost(t, dir), l)
 	to := filepath.Join(t.TempDir(), "sql01")
@@ -184,6 +186,7 @@ func TestMirrorSurvivesItsCaller(t *testing.T) {
 // TestFailedMirrorDoesNotAffectTheGuest checks that the guest is unaffected if a mirror fails because the
 // destination volume is full.
 func TestFailedMirrorDoesNotAffectTheGuest(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	m := start(t, newHost(t, runDir(t)), l)
 	small := t.TempDir()
@@ -229,6 +232,7 @@ func TestFailedMirrorDoesNotAffectTheGuest(t *testing.T) {
 // TestDiskOfAnotherSizeIsMirrored checks that a disk is mirrored if it was enlarged by hand and its settings
 // still have the old size.
 func TestDiskOfAnotherSizeIsMirrored(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
 	info, err := os.Stat(l.disk())
 	if err != nil {

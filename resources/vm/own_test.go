@@ -254,8 +254,8 @@ func TestVMOfAnEarlierVersionKeepsWorking(t *testing.T) {
 
 // TestKernelThatOnlyRootMayRead checks that a kernel that only root may read boots without a boot loader.
 func TestKernelThatOnlyRootMayRead(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l := newLab(t)
-	skip.IfShort(t)
 	img, err := guest.Build(t.Context(), guest.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -6,11 +6,13 @@ import (
 
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
 // TestGuestSeesItsSectorSizes also checks that QEMU accepts the sizes for a hot-plug.
 func TestGuestSeesItsSectorSizes(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l, h := newLab(t), newHost(t, runDir(t))
 	l.settings.GuestAgent = true
 	l.settings.Disks[0].PhysicalSectorSize = vm.LargeSector

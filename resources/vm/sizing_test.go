@@ -10,6 +10,7 @@ import (
 
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
+	"quorate/test/kit/skip"
 	"quorate/test/kit/wait"
 )
 
@@ -113,6 +114,7 @@ func TestDiskOfAnEarlierVersionGetsLimits(t *testing.T) {
 // TestGuestGetsCapacityAndLimits checks with Linux that added vCPUs and memory work, also in another process, and that a limit slows a
 // disk down.
 func TestGuestGetsCapacityAndLimits(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	l, h := newLab(t), newHost(t, runDir(t))
 	changed(t, h, l, nil, changes.Set{MaxMemoryMiB: new(int64(1024)), MaxCPUs: new(4)})
 	l = reloaded(t, l)

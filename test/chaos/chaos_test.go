@@ -1,4 +1,4 @@
-//quorate:tests lab
+//quorate:tier test
 
 package chaos
 
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 )
@@ -38,6 +39,9 @@ func hasReplicas(bin string) bool {
 }
 
 func TestChaos(t *testing.T) {
+	if *minutes == 0 {
+		skip.UnlessSuite(t, "e2e")
+	}
 	if err := lab.Missing(lab.Options{NoDaemons: true}); err != nil {
 		t.Skip("the lab cannot be raised here:", err)
 	}

@@ -1,6 +1,6 @@
 // Package chaos runs the real daemons under random commands from several concurrent administrators, with
 // Ctrl-C and faults. After each round it checks that nothing was lost, leaked or stuck. `make soak SUITE=chaos` runs it,
-// and `make test` includes a short run.
+// and the suite `e2e` includes a short run.
 //
 // Only its own tests call it, and it accesses the product only through the command line and files. A seed
 // fixes the random choices but not the timing, so a failure does not replay step by step.

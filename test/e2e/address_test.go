@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 	"quorate/test/stage"
@@ -59,6 +60,7 @@ func installClientConfig(s *stage.Stage) {
 // TestClusterRespondsAtItsAddress checks that the cluster's address stays reachable from a workstation,
 // whichever node dies.
 func TestClusterRespondsAtItsAddress(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
@@ -115,6 +117,7 @@ func TestClusterRespondsAtItsAddress(t *testing.T) {
 // set, and when it comes up. The error names the other MAC address, and the address is acquired once it is
 // free.
 func TestAddressThatIsUsedIsRefused(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	mac, _, _ := exec(s, lab.Admin, "cat", "/sys/class/net/eth0/address")
@@ -173,6 +176,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 // TestAddressLeavesANodeWhoseCableIsCut checks that, of three nodes, the one that lost the client network is
 // identified. It keeps its VMs, but the address moves.
 func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
@@ -42,6 +43,7 @@ func sameDisk(s *stage.Stage, machine, file string) {
 
 // TestBackupAndRestore follows the procedures in docs/howto/backups.md.
 func TestBackupAndRestore(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	dir := t.TempDir() // a directory that all nodes share
 	nas := filepath.Join(dir, "nas")

@@ -5,12 +5,14 @@ import (
 	"syscall"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
 // TestVMIsChangedWhileItRuns checks that a running VM can be changed from any node, and that the changes
 // survive a migration, a clusterd crash and a restart.
 func TestVMIsChangedWhileItRuns(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

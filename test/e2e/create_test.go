@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
@@ -35,6 +36,7 @@ func reinstall(s *stage.Stage, node string) {
 // TestReinstalledServersReclaimLUNs checks that reinstalled servers report the old cluster's
 // reservations, and remove them with --force. A rejected creation leaves the server unclustered.
 func TestReinstalledServersReclaimLUNs(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
@@ -74,6 +76,7 @@ func TestReinstalledServersReclaimLUNs(t *testing.T) {
 // TestClonedServersAreDetected checks that two clones of one server image are rejected with a remedy, and
 // can form a cluster after it is applied.
 func TestClonedServersAreDetected(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Kill("s2")
@@ -113,6 +116,7 @@ func TestClonedServersAreDetected(t *testing.T) {
 // TestSingleNICSetup checks a single-NIC setup: the cluster's address is on the only network,
 // which also leads to the SAN, and libvirt's bridge is ignored.
 func TestSingleNICSetup(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	for _, node := range []string{"s1", "s2"} {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"
 )
@@ -14,6 +15,7 @@ import (
 // TestGuestIsRejectedAtEveryPort checks that a VM on its node's bridge can reach the node's ports, like any host on
 // that network, but is rejected at each.
 func TestGuestIsRejectedAtEveryPort(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

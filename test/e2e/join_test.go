@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
@@ -15,6 +16,7 @@ import (
 // after the fault is fixed. First clusterd.yaml names the wrong noded port, and then another program occupies
 // that port.
 func TestFailedJoinLeavesNoNode(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Must("s1", "create", "--name", "WS08R2-CL01", "--portal", "192.168.0.1:3260", "--node", "s1", "--node", "S2")

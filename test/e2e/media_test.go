@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )
@@ -12,6 +13,7 @@ import (
 // TestMediaFromAnywhere checks that a remote administrator can upload an ISO image, that a VM keeps it after
 // a failover, and that no file of a node can be imported that way.
 func TestMediaFromAnywhere(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	const medium = "Драйверы 1.iso"
 	s := stage.Raise(t, 2)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab/guest"
 	"quorate/test/stage"
 )
@@ -14,6 +15,7 @@ import (
 // TestNamesAsPeopleTypeThem checks that volume, VM and group names may contain Cyrillic letters and spaces
 // and match in any case, and that node names match with their domain. The VM is migrated, saved and resumed.
 func TestNamesAsPeopleTypeThem(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

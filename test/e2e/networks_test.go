@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )
@@ -51,6 +52,7 @@ const (
 // TestSingleNetworkLossOnlyWarns cuts each cluster network on the leader in turn, and checks that no node is
 // declared dead, the leader stays, nothing moves, and a warning names the node and network.
 func TestSingleNetworkLossOnlyWarns(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -15,7 +15,7 @@ import (
 // TestDataOfTheSecondReleaseIsUsable also has a VM with a saved state and a checkpoint with memory, with hardware that a boot no longer
 // gives it.
 func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
-	skip.Slow(t)
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	a := stage.RaiseWith(t, 1, release.Programs(t, release.Second))
 	useProtectionData := writeProtectionData(t, a)

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
 // TestDataOfTheFourthReleaseIsUsable lets 1325a0ea write each kind of data that it stores, for today's daemons.
 func TestDataOfTheFourthReleaseIsUsable(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	t.Run("backups, checkpoints, replicas and settings", func(t *testing.T) {
 		t.Parallel()

@@ -13,7 +13,7 @@ import (
 )
 
 func TestDataOfTheThirdReleaseIsUsable(t *testing.T) {
-	skip.Slow(t)
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	checkTrashAccountsAndSavedStates(t, release.Third)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
@@ -88,6 +89,7 @@ func refusesHarmedStates(s *stage.Stage) {
 // TestSavedVMResumes checks that a saved VM resumes on either node without a boot or data loss, and that
 // a corrupt or missing state is reported, rejected and kept.
 func TestSavedVMResumes(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

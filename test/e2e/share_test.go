@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
 // TestShareThatCannotGuardIsRefused checks that a share witness and a directory volume are rejected, with the
 // reason and without leftovers, if the file system cannot fence them.
 func TestShareThatCannotGuardIsRefused(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

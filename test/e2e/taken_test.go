@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
@@ -24,6 +25,7 @@ func interfaceOf(s *stage.Stage, node, ip string) string {
 // after removal, with events. It also adds resources to the running group: one that fails to start reports
 // why, and stays.
 func TestRemovedAddressesAreRestored(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	const ip = "192.168.100.60"
 	s := stage.Raise(t, 2)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/stage"
 )
 
@@ -86,6 +87,7 @@ rm -rf ./* .media/*; clusterctl trash empty --yes || true`)
 
 // TestNothingIsDestroyedUnchecked covers the cases that need a real QEMU or a full volume.
 func TestNothingIsDestroyedUnchecked(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 1)
 	s.Create("--quorum", "node-majority")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"quorate/cluster/trust"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )
@@ -18,6 +19,7 @@ import (
 // TestEnrolment checks that each enrollment line admits a node once, and that invalid lines are rejected with
 // a reason.
 func TestEnrolment(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	line := strings.TrimSpace(s.Must("s2", "node", "enroll"))
@@ -96,6 +98,7 @@ const s1Address = "192.168.100.11"
 // TestAccessControl checks the access of an unknown client, a removed node, a holder of the stolen CA key, and
 // administrators. It also checks that a joining node does not get the CA's key.
 func TestAccessControl(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()

@@ -19,6 +19,7 @@ import (
 // TestUpgradeOfTheLeaderCostsNoVM upgrades the leader first, in each kind of cluster. Its new clusterd starts later than a normal lease
 // lasts, as on a slow server. Without the package's script, that costs the VM wherever no other node can lead in time.
 func TestUpgradeOfTheLeaderCostsNoVM(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	const slowStart = 2500 * time.Millisecond
 	for _, c := range []struct {
@@ -33,9 +34,6 @@ func TestUpgradeOfTheLeaderCostsNoVM(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			if c.mode != "node-majority" {
-				skip.Slow(t)
-			}
 			s := stage.RaiseWith(t, c.nodes, release.Programs(t, release.Fourth))
 			s.Create()
 			if c.mode != "" {

@@ -17,6 +17,7 @@ import (
 // TestUpgradeFromAnOlderRelease stops, installs and starts. The node that had the VM stays off at first, and then returns with its old
 // programs.
 func TestUpgradeFromAnOlderRelease(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		commit, stop string
@@ -28,7 +29,6 @@ func TestUpgradeFromAnOlderRelease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			skip.Slow(t)
 			s := raiseWithVM(t, c.nodes, c.commit)
 			administrator := export(s, "anna")
 			late := leaderOf(s)

@@ -17,6 +17,7 @@ import (
 // TestRollingUpgrade upgrades a cluster from the previous release and from the previous commit, node by node, while a VM
 // runs. In between, one network fails, and a VM that the newer version started migrates to the node with the older version and back.
 func TestRollingUpgrade(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	for name, c := range map[string]struct {
 		commit      string
@@ -28,9 +29,6 @@ func TestRollingUpgrade(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if c.commit != release.Fourth {
-				skip.Slow(t)
-			}
 			roll(t, release.Resolve(t, c.commit), c.leaderFirst)
 		})
 	}
@@ -39,6 +37,7 @@ func TestRollingUpgrade(t *testing.T) {
 // TestUpgradedNodeHoldsItsVMWhileVersionsDiffer cuts all networks of both nodes for longer than a lease, when only the VM's node has
 // been upgraded.
 func TestUpgradedNodeHoldsItsVMWhileVersionsDiffer(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	s := raiseWithVM(t, 2, release.Fourth)
 	upgraded, old := "s1", "s2"

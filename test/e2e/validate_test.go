@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )
@@ -12,6 +13,7 @@ import (
 // migrates both ways and is deleted, that a switch that drops large packets is detected, and that
 // CPU-intensive requests are rejected immediately.
 func TestValidate(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	out, errs, code := s.Ctl("s1", "validate", "--node", "s1", "--node", "s2", "--portal", lab.SANAddress)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 	"quorate/test/lab"
 	"quorate/test/stage"
 )
@@ -25,6 +26,7 @@ func lunsWith(s *stage.Stage, text string) (names []string) {
 
 // TestNoLUNHasASecret begins with f3139bd1, which writes the secrets to the witness in clear text.
 func TestNoLUNHasASecret(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	t.Parallel()
 	const marker = "marker-of-the-webhook"
 	token := filepath.Join(memoryDir(t), "token")

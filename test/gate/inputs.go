@@ -16,7 +16,7 @@ import (
 var makefiles = []string{"Makefile", "test/suites.mk"}
 
 // inputsOfAll are the files and directories on which every suite depends.
-var inputsOfAll = append([]string{"go.mod", "go.sum", ".ci/packages", "test/runner"}, makefiles...)
+var inputsOfAll = append([]string{"go.mod", "go.sum", ".ci/packages", "test/results"}, makefiles...)
 
 // withKeys returns the suites with their keys, for the source as it is now.
 func withKeys(ctx context.Context, source string, suites ...suite) ([]suite, error) {

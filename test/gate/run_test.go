@@ -154,3 +154,21 @@ func TestSuitesExist(t *testing.T) {
 		}
 	}
 }
+
+// A test that declares a suite outside the gate, or that the suite's search misses, would never run.
+func TestDeclaredTestsAreInTheGate(t *testing.T) {
+	found, err := output(t.Context(), "../..", nil, "git", "grep", "--untracked", "-pE", `skip\.UnlessSuite\(`, "--", "*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	declarations := regexp.MustCompile(`(?m)^(\S+)/\w+_test\.go=func Test.*\n.*\(t, "([a-z0-9-]+)"\)$`).FindAllStringSubmatch(found, -1)
+	if calls := strings.Count(found, "UnlessSuite("); len(declarations) != calls {
+		t.Errorf("%d of %d calls are in a test's own function and have a literal name:\n%s", len(declarations), calls, found)
+	}
+	for _, d := range declarations {
+		dir, name := "./"+d[1], d[2]
+		if !slices.ContainsFunc(releaseSuites, func(s suite) bool { return s.name == name && slices.Contains(s.tested, dir) }) {
+			t.Errorf("a test in %s declares the suite %s; add the package to that suite in releaseSuites", dir, name)
+		}
+	}
+}

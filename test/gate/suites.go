@@ -30,7 +30,16 @@ var (
 var releaseSuites = []suite{
 	{name: "mutants", arguments: "suite-mutants", tested: []string{"./test/sim", "./node/api"}},
 	{name: "fuzz", arguments: "suite-fuzz", tested: []string{"./..."}, directories: []string{"test/fuzz"}},
-	{name: "stored-data", arguments: "suite-stored-data", tested: []string{"./test/e2e"}, built: programs, directories: packaging},
+	{name: "drivers", arguments: "suite-drivers", tested: []string{
+		"./migration/agent", "./node/noded", "./protection/capture", "./resources/vm", "./test/chaos/rig",
+	}},
+	{name: "console", arguments: "suite-console", tested: []string{"./node/web"}, built: programs},
+	{name: "e2e", arguments: "suite-e2e", tested: []string{"./test/chaos", "./test/e2e", "./test/trio"}, built: programs},
+	{name: "downloads", arguments: "suite-downloads", tested: []string{"./test/installed"}, built: programs, directories: packaging},
+	{
+		name: "stored-data", arguments: "suite-stored-data", tested: []string{"./test/e2e", "./test/released"}, built: programs,
+		directories: packaging,
+	},
 	{name: "scenarios-a-f", arguments: "suite-scenarios RUN=^[a-f]", tested: []string{"./test/scenarios"}, built: programs},
 	{name: "scenarios-g-q", arguments: "suite-scenarios RUN=^[g-q]", tested: []string{"./test/scenarios"}, built: programs},
 	{name: "scenarios-rest", arguments: "suite-scenarios RUN=^[^a-q]", tested: []string{"./test/scenarios"}, built: programs},

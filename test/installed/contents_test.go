@@ -1,4 +1,4 @@
-//quorate:tests computing
+//quorate:tier test
 
 package installed
 
@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"quorate/test/kit/skip"
 )
 
 // output runs a program, and returns its standard output.
@@ -51,6 +53,7 @@ var files = []string{
 // TestPackages checks that both packages contain all files, and name their dependencies as their distribution
 // does.
 func TestPackages(t *testing.T) {
+	skip.UnlessSuite(t, "downloads")
 	dir := t.TempDir()
 	output(t, "make", "-C", "../..", "package", "BIN="+dir, testedClients())
 	checkClients(t, dir)

@@ -1,4 +1,4 @@
-//quorate:tests lab
+//quorate:tier test
 
 package lab
 

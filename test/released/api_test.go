@@ -1,4 +1,4 @@
-//quorate:tests drivers
+//quorate:tier test
 
 // Package released checks that programs which use a release's Go client still compile. test/e2e checks the
 // programs and the stored data of the releases.
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"quorate/test/kit/release"
+	"quorate/test/kit/skip"
 )
 
 // apidiff is pinned here and not in go.mod, where its modules would choose versions for the product's own.
@@ -23,6 +24,7 @@ var promised = regexp.MustCompile(`^- (package quorate/|\./)cluster/(client|api/
 var harmless = regexp.MustCompile(`: value changed from "|quorate/internal/netplan/\S+ to [^/]*quorate/host/network/netplan/`)
 
 func TestExportedNamesAreKept(t *testing.T) {
+	skip.UnlessSuite(t, "stored-data")
 	release.Resolve(t, release.First)
 	bin := t.TempDir()
 	t.Setenv("GOBIN", bin)

@@ -20,8 +20,8 @@ func checkpointScenarios() []scenario {
 		play: chainOfCheckpoints,
 	}, {
 		name: "checkpoint-revert", story: "a VM reverts to a checkpoint with memory on another node, and to one without memory", nodes: 2,
-		fresh: true, quick: true,
-		play: revertToCheckpoints,
+		fresh: true,
+		play:  revertToCheckpoints,
 	}}
 }
 

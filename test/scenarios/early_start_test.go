@@ -19,7 +19,7 @@ import (
 // earlyStartScenarios run a VM while its disks are copied from a restore point.
 func earlyStartScenarios() []scenario {
 	return []scenario{{
-		name: "restore-started", nodes: 2, fresh: true, quick: true, alone: true, play: restoreStarted,
+		name: "restore-started", nodes: 2, fresh: true, play: restoreStarted,
 		story: "a VM runs from an encrypted restore point, and loses its clusterd, its node and the target during the copy",
 	}, {
 		name: "import-started", nodes: 2, fresh: true, holds: true, play: importStarted,

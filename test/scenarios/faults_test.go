@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"quorate/test/lab"
@@ -17,6 +18,9 @@ type fault struct {
 	// fatal means that a VM on that node must fail over.
 	fatal bool
 }
+
+// quickFaults are the faults that `make test` plays. Each failover leaves the VM where the next fault needs it.
+var quickFaults = []string{"power-cut-s1", "hang-s2", "cut-storage-s1"}
 
 func cut(fatal bool, networks ...string) fault {
 	return fault{
@@ -38,8 +42,9 @@ func faultScenarios() []scenario {
 		cut(true, "all"),
 	} {
 		for _, node := range []string{"s1", "s2"} {
+			name := f.name + "-" + node
 			out = append(out, scenario{
-				name: f.name + "-" + node, story: fmt.Sprintf("the machine runs on %s; %s", node, f.story), nodes: 2, quick: true,
+				name: name, story: fmt.Sprintf("the machine runs on %s; %s", node, f.story), nodes: 2, quick: slices.Contains(quickFaults, name),
 				play: func(s *stage.Stage) { f.play(s, node) },
 			})
 		}
@@ -68,8 +73,8 @@ func partitionScenarios() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
-			name: "split-" + node, story: "the nodes are partitioned, and both reach the SAN; the VM runs on " + node, nodes: 2, quick: true,
-			play: func(s *stage.Stage) { split(s, node) },
+			name: "split-" + node, story: "the nodes are partitioned, and both reach the SAN; the VM runs on " + node, nodes: 2,
+			quick: node == "s2", play: func(s *stage.Stage) { split(s, node) },
 		})
 	}
 	return append(out, scenario{

@@ -355,7 +355,7 @@ func isolationScenarios() []scenario {
 		},
 		{
 			name: "no-quorum", story: "s1 is isolated, without the SAN: commands that change state explain why they fail; status still responds",
-			nodes: 2, quick: true, fresh: true,
+			nodes: 2, fresh: true,
 			play: func(s *stage.Stage) {
 				s.Create()
 				s.Kill("s2")

@@ -19,7 +19,7 @@ func partialRestoreScenarios() []scenario {
 		name: "backup-attach", nodes: 2, fresh: true, play: backupAttach,
 		story: "a guest reads and writes the disk of a restore point on SCSI and USB, which a migration, a crash and a reset take away",
 	}, {
-		name: "backup-single-disk", nodes: 1, fresh: true, quick: true, play: backupSingleDisk,
+		name: "backup-single-disk", nodes: 1, fresh: true, play: backupSingleDisk,
 		story: "a disk is left out of the backups, another is restored alone, and a schedule verifies and boots the restore point",
 	}}
 }

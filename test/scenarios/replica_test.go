@@ -14,8 +14,8 @@ import (
 func replicaScenarios() []scenario {
 	return []scenario{{
 		name: "replica-planned", story: "a writing VM is failed over to a second site and back, without data loss", nodes: 2,
-		fresh: true, quick: true,
-		play: plannedFailover,
+		fresh: true,
+		play:  plannedFailover,
 	}, {
 		name: "replica-test", story: "a replica is test-started at the second site during replication, also after its node has lost power with " +
 			"the link cut", nodes: 2, fresh: true,

@@ -1,4 +1,4 @@
-//quorate:tests lab
+//quorate:tier test
 
 // Package scenarios injects realistic failures into a lab cluster with a running VM, and logs each step.
 // `make soak SUITE=scenarios RUN=name` runs one scenario, and `make soak SUITE=scenarios` all of them.
@@ -31,7 +31,12 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	stage.Main(m)
+	flag.Parse()
+	if *all {
+		stage.Main(m)
+	} else {
+		stage.MainWithWriteInterval(m, stage.SparingWriteInterval)
+	}
 }
 
 // scenario is one failure or operation to test.
@@ -44,8 +49,6 @@ type scenario struct {
 	quick bool
 	// fresh scenarios get their own lab, without a cluster or VM.
 	fresh bool
-	// alone scenarios are fresh ones that never run beside other labs, because they race with a lease or with a copy.
-	alone bool
 	// twoPaths scenarios have two storage networks, and share their own cluster.
 	twoPaths bool
 	// pinged scenarios share their own cluster of three nodes, whose VM is a stage.Guest. Each waits for a healthy cluster itself.
@@ -76,9 +79,6 @@ func TestScenarios(t *testing.T) {
 		}
 		if sc.fresh {
 			t.Run(sc.name, func(t *testing.T) {
-				if !*all && !sc.alone { // many other scenarios measure times, or load the CPUs on purpose
-					t.Parallel()
-				}
 				var s *stage.Stage
 				if sc.holds {
 					s = stage.RaiseWith(t, sc.nodes, programsWithHolds(t))

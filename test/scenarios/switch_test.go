@@ -39,15 +39,16 @@ func switchScenarios() []scenario {
 			{"noded", "noded is reloaded while the VM is held, and then crashes: the VM continues", nodedReplacedDuringHold},
 		} {
 			out = append(out, scenario{
-				name: fmt.Sprintf("outage-%s-%.0fs", o.name, length.Seconds()), story: o.story, nodes: 3, pinged: true, quick: length == shortOutage,
-				play: func(s *stage.Stage) { checkSameProcess(s, length, o.play) },
+				name: fmt.Sprintf("outage-%s-%.0fs", o.name, length.Seconds()), story: o.story, nodes: 3, pinged: true,
+				quick: length == shortOutage && (o.name == "switch" || o.name == "isolated"),
+				play:  func(s *stage.Stage) { checkSameProcess(s, length, o.play) },
 			})
 		}
 	}
 	return append(out, []scenario{
 		{
 			name: "outage-migration", story: "the switch restarts during a live migration: the guest continues, on one node", nodes: 3,
-			pinged: true, quick: true, play: switchRestartsDuringMigration,
+			pinged: true, play: switchRestartsDuringMigration,
 		},
 		{
 			name: "outage-fenced", story: "the VM's node is cut off from everything, and is fenced: its held VM neither writes nor sends again",

@@ -21,11 +21,11 @@ import (
 func windowsScenarios() []scenario {
 	return []scenario{{
 		name: "generation-id", story: "a guest reads the same generation ID after a migration, a save and a failover, and a new one whenever " +
-			"its state is set back or copied", nodes: 2, fresh: true, quick: true,
+			"its state is set back or copied", nodes: 2, fresh: true,
 		play: followGeneration,
 	}, {
 		name: "hardware-upgrade", story: "a Windows VM of an earlier version keeps its hardware while it runs, and gets new devices, another " +
-			"machine type and Secure Boot by commands", nodes: 2, fresh: true, quick: true,
+			"machine type and Secure Boot by commands", nodes: 2, fresh: true,
 		play: upgradeHardware,
 	}, {
 		name: "freeze", story: "backups, replicas and checkpoints freeze a guest with QEMU's agent only as its settings and the commands say",

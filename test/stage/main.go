@@ -23,8 +23,10 @@ var bin, image, guests string
 // runs the tests and exits.
 func Main(m *testing.M) { MainWithWriteInterval(m, 0) }
 
+// SparingWriteInterval is for tests that run beside others: each write of an emulated guest costs CPU time.
+const SparingWriteInterval = 80 * time.Millisecond
+
 // MainWithWriteInterval is like Main, with a guest that writes at the given interval; 0 means the guest's default.
-// Each write of an emulated guest costs CPU time.
 func MainWithWriteInterval(m *testing.M, interval time.Duration) {
 	box.MaybeInit()
 	os.Exit(RunTests(m, interval))

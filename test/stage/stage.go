@@ -223,7 +223,7 @@ func (s *Stage) Eventually(what string, ok func() error) {
 
 func (s *Stage) within(d time.Duration, what string, ok func() error) {
 	s.t.Helper()
-	if err := wait.Poll(context.Background(), d, ok); err != nil {
+	if err := wait.PollSparingly(context.Background(), d, ok); err != nil {
 		s.t.Fatalf("waiting until %s: %v", what, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"quorate/cluster/api/apipb"
+	"quorate/test/kit/skip"
 )
 
 func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
@@ -79,6 +80,7 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 // TestVMIsRestoredFromAnArchive checks that a VM can be restored from the bucket after the VM and the
 // target are lost.
 func TestVMIsRestoredFromAnArchive(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	if _, err := exec.LookPath("rclone"); err != nil || os.Geteuid() != 0 {
 		t.Skip("it needs rclone, and root to read a machine that is off")

@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/host/boot"
 	"quorate/host/boot/osimage"
+	"quorate/test/kit/skip"
 )
 
 func (c *Cluster) runUpdate(r *apipb.UpdateRunRequest) error {
@@ -37,6 +38,7 @@ func (c *Cluster) awaitUpdate(text string) {
 }
 
 func TestImageThatIsNotProvedIsUndone(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	c := Start(t) // without QEMU, so the probe guest fails
 	s1, s2 := c.Nodes[0], c.Nodes[1]
@@ -97,6 +99,7 @@ func badUpdatesAreRefused(t *testing.T, c *Cluster, old, good string) {
 }
 
 func TestImageIsKeptAfterTheProbeGuestHasMigrated(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil || os.Geteuid() != 0 {

@@ -13,9 +13,11 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/test/kit/mailtest"
+	"quorate/test/kit/skip"
 )
 
 func TestPowerCutSendsOneMailAndOneWhenItIsOver(t *testing.T) {
+	skip.UnlessSuite(t, "e2e")
 	t.Parallel()
 	c, server := Start(t), &mailtest.Server{}
 	leads := c.Status(c.Nodes[0]).Quorum.Leader

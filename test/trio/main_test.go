@@ -1,8 +1,9 @@
-//quorate:tests lab
+//quorate:tier test
 
 package trio
 
 import (
+	"runtime/debug"
 	"testing"
 
 	"quorate/test/kit/priority"
@@ -10,5 +11,6 @@ import (
 
 func TestMain(m *testing.M) {
 	priority.Raise()
+	debug.SetGCPercent(400) // the nodes have small heaps and allocate much
 	m.Run()
 }

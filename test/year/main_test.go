@@ -1,4 +1,4 @@
-//quorate:tests drivers
+//quorate:tier test
 
 package year
 

@@ -1,4 +1,4 @@
-//quorate:tests drivers
+//quorate:tier test
 
 package rig
 
@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"quorate/test/kit/skip"
 )
 
 func TestBootSectorMatchesItsSource(t *testing.T) {
@@ -52,6 +54,7 @@ func bootUntil(t *testing.T, disk string, wanted func(Report) bool) []Report {
 }
 
 func TestGuestContinuesAndNoticesDamage(t *testing.T) {
+	skip.UnlessSuite(t, "drivers")
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not installed; install Debian's qemu-system-x86")
 	}

@@ -27,7 +27,7 @@ func Poll(ctx context.Context, limit time.Duration, check func() error) error {
 	return poll(ctx, limit, maxCheckInterval, check)
 }
 
-// PollSparingly is Poll for a wait of minutes whose check starts a program, and must not load the host.
+// PollSparingly is Poll for a wait of seconds or minutes whose check starts a program, and must not load the host.
 func PollSparingly(ctx context.Context, limit time.Duration, check func() error) error {
 	return poll(ctx, limit, maxSparingInterval, check)
 }
