@@ -169,14 +169,19 @@ func (v *visitor) open(path string) *visitor {
 	return v.read(v.http.Get(v.a.url + path)) //nolint:bodyclose // read closes it
 }
 
-// post sends a form, given as names and values in turn.
+// post sends a form, given as names and values in turn. If that begins a job, it waits for the result.
 func (v *visitor) post(path string, pairs ...string) *visitor {
 	v.a.t.Helper()
 	form := url.Values{}
 	for pair := range slices.Chunk(pairs, 2) {
 		form.Add(pair[0], pair[1])
 	}
-	return v.read(v.http.PostForm(v.a.url+path, form)) //nolint:bodyclose // read closes it
+	res, err := v.http.PostForm(v.a.url+path, form) //nolint:bodyclose // read closes it
+	v.read(res, err)
+	if at := res.Request.URL; at.Path == "/job" {
+		wait.For(v.a.t, "the job ends", func() bool { return !strings.Contains(v.open(at.RequestURI()).page, "The task continues") })
+	}
+	return v
 }
 
 func (v *visitor) text() string {
@@ -311,11 +316,7 @@ func TestAdministratorManagesUsersInTheConsole(t *testing.T) {
 	a.addUser("anna", "admin")
 	v := a.signedIn("anna", testPassword)
 	do := func(wizard string, pairs ...string) *visitor {
-		v.post("/wizard", append(pairs, "do", wizard, "step", "do")...)
-		if m := regexp.MustCompile(`data-page="(/job[^"]*)"`).FindStringSubmatch(v.page); m != nil { // the machine is slow
-			wait.For(t, "the job ends", func() bool { return !strings.Contains(v.open(m[1]).page, "is-busy") })
-		}
-		return v
+		return v.post("/wizard", append(pairs, "do", wizard, "step", "do")...)
 	}
 	add := func(name, again string) *visitor {
 		return do("user-add", "name", name, "role", "reader", "admin_tags", "web\r\n my shop ", "password", testPassword, "again", again)
