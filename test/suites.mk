@@ -25,6 +25,9 @@ suite-drivers: test-deps ## the further tests of the drivers, most of them with 
 suite-console: test-deps build ## the further tests of the console: each form against its command, the screen of a VM
 	$(DECLARED) -parallel=3
 
+suite-seeds: deps ## the simulator's fixed seeds, with those that have found faults, and its outages
+	$(DECLARED)
+
 suite-e2e: test-deps ## everyday administration on the lab, and the longest tests of three nodes
 	$(DECLARED) -p=1 -parallel=3
 

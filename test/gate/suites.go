@@ -28,6 +28,7 @@ var (
 // releaseSuites are what a release must pass beyond .ci/run, in the order in which they run. The scenarios are split, so that an
 // interruption loses less.
 var releaseSuites = []suite{
+	{name: "seeds", arguments: "suite-seeds", tested: []string{"./test/sim"}},
 	{name: "mutants", arguments: "suite-mutants", tested: []string{"./test/sim", "./node/api"}},
 	{name: "fuzz", arguments: "suite-fuzz", tested: []string{"./..."}, directories: []string{"test/fuzz"}},
 	{name: "drivers", arguments: "suite-drivers", tested: []string{

@@ -8,6 +8,7 @@ import (
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/test/kit/skip"
 )
 
 // outageScripts stage an outage under one VM, and check what has become of the VM at given times.
@@ -197,6 +198,7 @@ func (o *stagedOutage) expectTakenOver() {
 
 // TestOutages runs each of outageScripts to its end.
 func TestOutages(t *testing.T) {
+	skip.UnlessSuite(t, "seeds")
 	for _, name := range slices.Sorted(maps.Keys(outageScripts)) {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(3) {

@@ -11,7 +11,7 @@ import (
 	"quorate/test/kit/skip"
 )
 
-// The seeds from 1 to fixed always run, and those to fixedInAll if all tests were asked for.
+// TestSeeds runs the seeds from 1 to fixed, and those to fixedInAll if all tests were asked for.
 const fixed, fixedInAll = 4, 12
 
 // found lists the seeds that have exposed bugs before.
@@ -44,6 +44,7 @@ func checkSeeds(t *testing.T, opt Options, most uint64, want string, had func(al
 
 // TestSeeds runs the fixed seeds, and checks that they exercise every kind of activity.
 func TestSeeds(t *testing.T) {
+	skip.UnlessSuite(t, "seeds")
 	var all Done
 	seeds := slices.Clone(found)
 	for seed := uint64(1); seed <= fixed || skip.All() && seed <= fixedInAll; seed++ {
