@@ -27,7 +27,8 @@ func daemonScenarios() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
-			name: "clusterd-killed-" + node, story: "clusterd on the VM's node is killed and restarts; the VM is unaffected", nodes: 2, quick: node == "s1",
+			name: "clusterd-killed-" + node, story: "clusterd on the VM's node is killed and restarts; the VM is unaffected", nodes: 2,
+			quick: node == "s1",
 			play: func(s *stage.Stage) {
 				checkVMUnaffected(s, node, func() {
 					s.Signal(node, "clusterd", syscall.SIGKILL)
