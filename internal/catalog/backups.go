@@ -177,7 +177,7 @@ var (
 		"csv list")
 	OrNever                  = phrase("or-never", "{cause}, or never")
 	DiskRestoreWithVMOptions = refusalOf("disconnected", "disk-restore-with-vm-options",
-		"only the disk {disk} is restored: leave out --disconnected, --network and --on")
+		"only the disk {disk} is restored: leave out --connected, --disconnected, --network and --on")
 	DiskRestoreOptions = refusalOf("start", "disk-restore-options",
 		"a single disk is restored to a VM that exists: leave out --start, --to and --keep-identity")
 	DiskRestoreTargetMissing = refusalOf("as", "disk-restore-target-missing",
@@ -338,5 +338,7 @@ var (
 		"the current disks stay until the restore is complete. Free some space, restore to another volume with --as and --to, or "+
 			"delete the VM first with `{action}`",
 		"vm delete {vm:sh}")
-	LatestPointDamaged = phrase("latest-point-damaged", "its latest restore point is damaged")
+	LatestPointDamaged      = phrase("latest-point-damaged", "its latest restore point is damaged")
+	ConnectedAndOtherChoice = refusalOf("connected", "connected-and-other-choice",
+		"--connected leaves the NICs as they were: leave out --disconnected and --network")
 )

@@ -30,7 +30,7 @@ var (
 	MediaNameLikeSettings = phrase("media-name-like-settings",
 		"{name:q} is {cause}: in this directory, a file with this name would be treated as the settings of a VM")
 	MediaSpaceReserved = phrase("media-space-reserved",
-		"{cause} in {file}: {free:MiB} MiB are free, {kept:MiB} MiB of these are reserved for VMs{details}")
+		"{cause} in {file}: {free:MiB} MiB are free, {kept:MiB} MiB of these are reserved for VMs and the trash{details}")
 	UploadSizeDiffers = phrase("upload-size-differs",
 		"{name} has {bytes} bytes after the transfer, instead of {expected}")
 	FileEmpty     = phrase("file-empty", "{name} is empty")

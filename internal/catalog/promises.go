@@ -159,12 +159,13 @@ var (
 
 // The evidence that is still missing. The values are those of problems.
 var (
-	NodeNotChecked    = phrase("node-not-checked", "{node} has not finished its checks")
-	VolumeNotReady    = phrase("volume-not-ready-everywhere", "{volume} is not ready on every node yet")
-	VMNotChecked      = phrase("vm-not-checked", "the files of {vms} have not been checked yet")
-	NoFirstBackup     = phrase("no-first-backup", "the first backup of {vms} has not been made yet")
-	ReplicaNotChecked = phrase("replica-not-checked", "the replica of {vms} is not complete or has not been checked yet")
-	TargetNeverTried  = phrase("target-never-tried", "the notification target {target} has not had a message yet: run {action}",
+	NodeNotChecked     = phrase("node-not-checked", "{node} has not finished its checks")
+	VolumeNotReady     = phrase("volume-not-ready-everywhere", "{volume} is not ready on every node yet")
+	VMNotChecked       = phrase("vm-not-checked", "the files of {vms} have not been checked yet")
+	NoFirstBackup      = phrase("no-first-backup", "the first backup of {vms} has not been made yet")
+	BackupsNotVerified = phrase("backups-not-verified", "the restore points of {vms} have not been read back yet, or not for a long time")
+	ReplicaNotChecked  = phrase("replica-not-checked", "the replica of {vms} is not complete or has not been checked yet")
+	TargetNeverTried   = phrase("target-never-tried", "the notification target {target} has not had a message yet: run {action}",
 		"notify test {target:sh}")
 )
 

@@ -297,7 +297,8 @@ var (
 		"the action for a VM cannot be {watch_action:q}: choose event, reset or move")
 	IdentityTaken = phrase("identity-taken", "{origin} has {shared}, which {other:vm} has now: {if_shared}")
 	VolumeTooFull = phrase("volume-too-full",
-		"{origin} has {bytes:MiB} MiB of data, and {volume} has {free:MiB} MiB free, so nothing was changed: {if_full}")
+		"{origin} has {bytes:MiB} MiB of data, and {volume} has {free:MiB} MiB free beside its trash and its margin, so nothing was "+
+			"changed: {if_full}")
 	IncompleteCopyWithoutSource = phrase("incomplete-copy-without-source",
 		"{vm} cannot run, so nothing was changed: its disks were not completely copied when it left the cluster, and {cause}")
 	DisksLostTheirSource = phrase("disks-lost-their-source",
@@ -435,4 +436,20 @@ var (
 	TaskToMakeHighlyAvailable = phrase("task-to-make-highly-available", "to make it highly available")
 	CauseAndAdvice            = phrase("cause-and-advice", "{first}: {second}; {third}")
 	BridgesUnreported         = phrase("bridges-unreported", "the node has not reported its bridges")
+	VMsOfVolumesUnknown       = phrase("vms-of-volumes-unknown",
+		"the VMs on {volumes:volume} must be checked for this, but cannot be read now: see `{action}`, and try again",
+		"csv list")
+	FilesOfVMUnknown = phrase("files-of-vm-unknown",
+		"{vm} may use the same files, but its settings or disks cannot be read: `{action}` says why. Repair that VM or delete it",
+		"vm show {vm:sh}")
+	SizeOfVMUnknown = phrase("size-of-vm-unknown",
+		"the size of {vm} must be measured for the quotas, but its directory cannot be read now: see `{action}`, and try again",
+		"csv list")
+	CopyReachedMargin = phrase("copy-reached-margin",
+		"{volume} has too little space, so the copy was stopped before it could evict the trash or pause VMs, and nothing was changed: "+
+			"free some space, as with `{action}`, or choose another volume",
+		"trash empty")
+	StopWouldLoseFiles = phrase("stop-would-lose-files",
+		"{vm} runs with deleted files, which would be lost with its process. See `{action}`, copy them, and then run `{action2}`",
+		"status", "vm stop {vm:sh} --hard")
 )
