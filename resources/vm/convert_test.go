@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"quorate/host/image"
 )
@@ -122,6 +123,29 @@ func TestGrowingImageIsRejected(t *testing.T) {
 	}
 	if left := entries(t, root); len(left) != 0 {
 		t.Errorf("files after the failed import = %q, want none", left)
+	}
+}
+
+// TestImageThatIsWrittenIsRejected covers the raw disk of a VM that still runs, whose size stays the same.
+func TestImageThatIsWrittenIsRejected(t *testing.T) {
+	path, content := filepath.Join(t.TempDir(), "raw"), bytes.Repeat([]byte("a disk's data, "), 1<<18)
+	// The clock of a file system is coarse, so the first write is dated back.
+	if err := errors.Join(os.WriteFile(path, content, 0o600), os.Chtimes(path, time.Time{}, time.Now().Add(-time.Minute))); err != nil {
+		t.Fatal(err)
+	}
+	sp := spec("a")
+	sp.Image, sp.DiskSize = path, 0
+	sp.Copied = func(int64, int64) {
+		guest, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err == nil {
+			_, err = guest.WriteString("new data")
+		}
+		if err := errors.Join(err, guest.Close()); err != nil {
+			t.Error(err)
+		}
+	}
+	if s, err := Create(t.Context(), t.TempDir(), sp); !errors.Is(err, image.ErrUnfit) {
+		t.Errorf("Create from an image that is written = %+v, %v; want it refused", s.Disks, err)
 	}
 }
 

@@ -3,12 +3,14 @@ package qemuimg
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"quorate/host/files/sparse"
 	"quorate/host/image"
@@ -212,18 +214,19 @@ func (s *Source) CopyTo(ctx context.Context, to *os.File, copied func(int64)) er
 	return nil
 }
 
-// unchanged refuses an image that has been written to: its header was read earlier, and qemu-img
-// has read it again. A raw image, which has no header, may be the disk of a running VM, but
-// not a file that is still being transferred, because the disk would then be incomplete.
+// unchanged refuses an image that has been written to since it was opened, because the copy would mix two states of the disk.
 func (s *Source) unchanged() error {
 	for i, f := range s.read() {
-		after, err := f.Stat()
-		if err != nil {
+		var is unix.Statx_t
+		// NFS and SMB would otherwise respond from their caches (statx(2), AT_STATX_FORCE_SYNC).
+		if err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, &is); err != nil {
 			return err
 		}
-		was, is := s.before[i].Sys().(*syscall.Stat_t), after.Sys().(*syscall.Stat_t)
-		if was.Size != is.Size || was.Ctim != is.Ctim && s.driver != "raw" {
-			return errors.New("it was changed during the copy")
+		was := s.before[i].Sys().(*syscall.Stat_t)
+		// The time of the last write can be set back, which must not hide a new header: qemu-img reads that again.
+		isForged := s.driver != "raw" && (was.Ctim.Sec != is.Ctime.Sec || was.Ctim.Nsec != int64(is.Ctime.Nsec))
+		if was.Size != int64(is.Size) || !s.before[i].ModTime().Equal(time.Unix(is.Mtime.Sec, int64(is.Mtime.Nsec))) || isForged {
+			return errChanged
 		}
 	}
 	return nil

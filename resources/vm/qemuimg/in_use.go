@@ -10,7 +10,10 @@ import (
 	"quorate/host/image"
 )
 
-var errBeingWritten = fmt.Errorf("%w: another program is writing to it: shut its VM down first", image.ErrUnfit)
+var (
+	errBeingWritten = fmt.Errorf("%w: another program is writing to it: shut its VM down first", image.ErrUnfit)
+	errChanged      = fmt.Errorf("%w: it was changed during the copy: shut its VM down, or wait until its transfer has ended", image.ErrUnfit)
+)
 
 // IsSharingViolation reports whether a file server has refused to open a file that is in use (STATUS_SHARING_VIOLATION in
 // fs/smb/client/smb2maperror.c of Linux).
