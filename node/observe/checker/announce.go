@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"quorate/cluster"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
@@ -45,11 +47,11 @@ type Announcer struct {
 
 // Step returns the command that is due, or nil. now is monotonic, and wall is the date.
 //
-// While a node is away, nothing is due: its checks are missing, and its loss is an incident that explains much of the rest.
+// The loss of a node is an incident of its own. A problem that it explains is not announced, and one that it hides has not ended.
 func (a *Announcer) Step(s *pb.State, now, wall time.Time) *pb.Command {
 	before := a.differs
 	a.differs = map[string]time.Time{}
-	if s.Cluster.Shutdown != nil || anyNode(s, isAway) {
+	if s.Cluster.Shutdown != nil {
 		return nil
 	}
 	hasLasted := func(id string) bool {
@@ -61,18 +63,17 @@ func (a *Announcer) Step(s *pb.State, now, wall time.Time) *pb.Command {
 		return now.Sub(since) >= patience
 	}
 	change := &pb.ProblemsAnnounce{}
-	present := map[string]bool{}
+	found, absence := problems(s, wall), absenceIn(s, wall)
 	inMaintenance := anyNode(s, func(n *pb.Node) bool { return n.Drain != nil })
-	for _, p := range problems(s, wall) {
-		present[p.Id] = true
+	for _, p := range found {
 		_, isKnown := s.AnnouncedProblems[p.Id]
 		isIntended := p.Acknowledged != nil || inMaintenance && promise.OfKind(p.Kind) == "failover"
-		if !isKnown && !isIntended && hasLasted(p.Id) && len(change.Found) < maxAtOnce {
+		if !isKnown && !isIntended && !absence.explains(p) && hasLasted(p.Id) && len(change.Found) < maxAtOnce {
 			change.Found = append(change.Found, &pb.LastingProblem{Id: p.Id, Text: p.Text, CodedText: p.CodedText})
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.AnnouncedProblems)) {
-		if !present[id] && hasLasted(id) {
+		if !hasID(found, id) && !absence.hides(id, s.AnnouncedProblems[id]) && hasLasted(id) {
 			change.Ended = append(change.Ended, id)
 		}
 	}
@@ -89,6 +90,43 @@ func problems(s *pb.State, wall time.Time) []*apipb.ProblemInfo {
 	return slices.DeleteFunc(status.Problems, func(p *apipb.ProblemInfo) bool {
 		return !slices.Contains(announced, catalog.Lookup(p.CodedText.GetCode()))
 	})
+}
+
+func hasID(all []*apipb.ProblemInfo, id string) bool {
+	return slices.ContainsFunc(all, func(p *apipb.ProblemInfo) bool { return p.Id == id })
+}
+
+// absence has the nodes that are away, and the problems that the cluster would have if their last reports were current.
+type absence struct {
+	nodes  []string
+	ifBack []*apipb.ProblemInfo
+}
+
+func absenceIn(s *pb.State, wall time.Time) (a absence) {
+	if !anyNode(s, isAway) {
+		return a
+	}
+	whole := proto.CloneOf(s)
+	for _, n := range whole.Nodes {
+		if isAway(n) {
+			a.nodes = append(a.nodes, n.Name)
+			n.State, n.Unmonitored, n.Silence = pb.NodeState_NODE_STATE_UP, false, nil
+		}
+	}
+	a.ifBack = problems(whole, wall)
+	return a
+}
+
+func (a absence) explains(p *apipb.ProblemInfo) bool {
+	existsAnyway := slices.ContainsFunc(a.ifBack, func(other *apipb.ProblemInfo) bool {
+		return other.Subject == p.Subject && other.CodedText.GetCode() == p.CodedText.GetCode()
+	})
+	return len(a.nodes) > 0 && (!existsAnyway || slices.Contains(a.nodes, p.Subject) || promise.OfKind(p.Kind) == "failover")
+}
+
+func (a absence) hides(id, code string) bool {
+	entry := catalog.Lookup(code)
+	return len(a.nodes) > 0 && (hasID(a.ifBack, id) || entry == nil || promise.OfKind(entry.Kind) == "failover")
 }
 
 func isAway(n *pb.Node) bool {

@@ -127,6 +127,24 @@ func TestLostNodeNeitherBringsNorEndsProblems(t *testing.T) {
 	l.want(time.Hour)
 }
 
+func TestProblemOfTheLastNodeIsAnnouncedWhileAnotherIsDown(t *testing.T) {
+	l := newLeader(t)
+	l.s.Nodes[2].State = pb.NodeState_NODE_STATE_DOWN
+	l.s.Nodes[2].Checks.Expired = true
+	l.want(time.Hour)
+	l.s.Nodes[1].Checks.Found.Targets[0].Fault = "it is full"
+	l.want(time.Hour, "nas cannot be used: s1 reports: it is full")
+	l.s.Nodes[1].Checks.Found.Targets[0].Fault = ""
+	l.want(time.Hour, "(target-unusable) has ended")
+}
+
+func TestSilentNodeBringsNoProblemOfItsOwn(t *testing.T) {
+	l := newLeader(t)
+	l.s.Nodes[2].Unmonitored = true
+	l.s.Nodes[2].Checks.Expired = true
+	l.want(time.Hour)
+}
+
 func TestDrainHidesOnlyThatVMsCannotFailOver(t *testing.T) {
 	l := newLeader(t)
 	l.s.Nodes[2].Drain = &pb.Drain{}
