@@ -31467,7 +31467,7 @@ func (x *ServerSettings) GetNoProxy() []string {
 type Ups struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`                                     // NAME@HOST:PORT
-	AfterMs       int64                  `protobuf:"varint,2,opt,name=after_ms,json=afterMs,proto3" json:"after_ms,omitempty"`                     // the time on battery after which the cluster shuts down; 0: only at a low battery
+	AfterMs       int64                  `protobuf:"varint,2,opt,name=after_ms,json=afterMs,proto3" json:"after_ms,omitempty"`                     // the time on battery after which the cluster shuts down; 0: only when the battery runs short
 	ResumeAfterMs int64                  `protobuf:"varint,3,opt,name=resume_after_ms,json=resumeAfterMs,proto3" json:"resume_after_ms,omitempty"` // the time on mains power after which it starts again
 	Stop          bool                   `protobuf:"varint,4,opt,name=stop,proto3" json:"stop,omitempty"`                                          // as in Shutdown
 	SwitchOff     bool                   `protobuf:"varint,5,opt,name=switch_off,json=switchOff,proto3" json:"switch_off,omitempty"`               // the servers switch off after the shutdown

@@ -28,7 +28,7 @@ var Outages = map[string]*message.Entry{
 // Alarms describes the status symbols of a UPS that may not bridge a power failure.
 var Alarms = map[string]*message.Entry{
 	"ALARM": catalog.UPSReportsAlarm, "BYPASS": catalog.UPSIsBypassed, "LB": catalog.UPSBatteryIsLow, "OFF": catalog.UPSOutputIsOff,
-	"OVER": catalog.UPSIsOverloaded, "RB": catalog.UPSBatteryIsWorn,
+	"OVER": catalog.UPSIsOverloaded, "RB": catalog.UPSBatteryIsWorn, tooShort: catalog.UPSRuntimeIsTooShort,
 }
 
 // IsCritical reports whether a state requires a shutdown at once.

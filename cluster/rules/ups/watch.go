@@ -25,6 +25,9 @@ type Watch struct {
 	read, known time.Time
 	// outageSince is zero unless the power has failed, and mainsSince unless this node's polls show Mains.
 	outageSince, mainsSince time.Time
+	// runtime is what the battery had left at the time read, or nil. need is from before a shutdown began, which makes the estimates shrink.
+	runtime *time.Duration
+	need    need
 }
 
 // Decision is what a node does after a poll.
@@ -35,8 +38,8 @@ type Decision struct {
 	SwitchOff bool
 }
 
-// Step takes the result of a poll by the node self. now is monotonic.
-func (w *Watch) Step(s *pb.State, self uint64, poll *pb.UpsCheck, now time.Time) Decision {
+// Step takes the result of a poll by the node self. runtimeMS is nil if the UPS does not report it. now is monotonic.
+func (w *Watch) Step(s *pb.State, self uint64, poll *pb.UpsCheck, runtimeMS *int64, now time.Time) Decision {
 	settings := s.Ups
 	if w.address != settings.GetAddress() {
 		*w = Watch{address: settings.GetAddress()}
@@ -47,17 +50,21 @@ func (w *Watch) Step(s *pb.State, self uint64, poll *pb.UpsCheck, now time.Time)
 	if poll.State == "" {
 		w.noteFault(s, self, now)
 	} else {
-		w.noteState(poll.State, now)
+		w.noteState(poll.State, runtimeMS, now)
 	}
 
 	shutdown := s.Cluster.GetShutdown()
 	isShutDown := shutdown != nil && shutdown.Phase <= pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN
+	if !isShutDown && !w.outageSince.IsZero() {
+		w.need = needOf(s)
+	}
 	hasMains := !w.mainsSince.IsZero() && now.Sub(w.mainsSince).Milliseconds() >= settings.ResumeAfterMs
 	switch why := w.reasonToShutDown(settings, now); {
 	case why != "" && isShutDown:
 		return Decision{SwitchOff: settings.SwitchOff && shutdown.Phase == pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN}
 	case why != "":
-		begin := &pb.ShutdownBegin{Stop: settings.Stop, Why: why, Ups: settings.Address}
+		left, isKnown := w.runtimeAt(now)
+		begin := &pb.ShutdownBegin{Stop: settings.Stop || isKnown && w.need.mustStop(left), Why: why, Ups: settings.Address}
 		return Decision{Command: &pb.Command{Kind: &pb.Command_ShutdownBegin{ShutdownBegin: begin}}}
 	case hasMains && isShutDown && shutdown.ByUps:
 		cancel := &pb.ShutdownCancel{ByUps: shutdown.Id}
@@ -66,7 +73,19 @@ func (w *Watch) Step(s *pb.State, self uint64, poll *pb.UpsCheck, now time.Time)
 	return Decision{}
 }
 
-func (w *Watch) noteState(state string, now time.Time) {
+// runtimeAt counts the latest reading down.
+func (w *Watch) runtimeAt(now time.Time) (left time.Duration, isKnown bool) {
+	if w.runtime == nil {
+		return 0, false
+	}
+	return max(*w.runtime-now.Sub(w.read), 0), true
+}
+
+func (w *Watch) noteState(state string, runtimeMS *int64, now time.Time) {
+	w.runtime = nil
+	if runtimeMS != nil {
+		w.runtime = new(time.Duration(*runtimeMS) * time.Millisecond)
+	}
 	w.state = state
 	w.read = now
 	w.known = now
@@ -100,11 +119,14 @@ func (w *Watch) noteFault(s *pb.State, self uint64, now time.Time) {
 // reasonToShutDown returns "" if the cluster may run.
 func (w *Watch) reasonToShutDown(settings *pb.Ups, now time.Time) string {
 	limit := time.Duration(settings.AfterMs) * time.Millisecond
+	left, isKnown := w.runtimeAt(now)
 	switch {
 	case w.outageSince.IsZero():
 		return ""
 	case IsCritical(w.state):
 		return Outages[w.state].With().String()
+	case isKnown && w.need.isDue(left, now.Sub(w.outageSince)):
+		return fmt.Sprintf("the battery of the UPS has %v left", left.Round(time.Second))
 	case limit > 0 && now.Sub(w.outageSince) >= limit:
 		return fmt.Sprintf("the UPS has been on battery for %v", limit)
 	case now.Sub(w.known) >= maxSilence:

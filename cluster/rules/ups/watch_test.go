@@ -59,13 +59,13 @@ func TestDecisions(t *testing.T) {
 		var w Watch
 		for _, p := range c.polls {
 			other.Ups = Interpret(address, strings.Fields(p.other))
-			if got := describe(w.Step(s, 1, Interpret(address, strings.Fields(p.own)), time.Unix(p.second, 0))); got != p.want {
+			if got := describe(w.Step(s, 1, Interpret(address, strings.Fields(p.own)), nil, time.Unix(p.second, 0))); got != p.want {
 				t.Errorf("%s: the decision after %d s is %q, want %q", c.name, p.second, got, p.want)
 			}
 		}
 		s.Ups.Address = "new@nas:3493"
 		for _, late := range []*pb.UpsCheck{Interpret(address, []string{"FSD"}), Interpret(s.Ups.Address, nil)} {
-			if got := describe(w.Step(s, 1, late, time.Unix(9000, 0))); got != "" {
+			if got := describe(w.Step(s, 1, late, nil, time.Unix(9000, 0))); got != "" {
 				t.Errorf("%s: after the UPS was replaced, the decision for %v is %q, want none", c.name, late, got)
 			}
 		}

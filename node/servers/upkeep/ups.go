@@ -66,9 +66,14 @@ func (s *Server) WatchUPS(m *member.Member) {
 		if address != "" {
 			poll.check, poll.reading = PollUPS(m.Ctx, address)
 		}
-		s.poll.Store(&poll)
 		var decision ups.Decision
-		m.DB.View(func(state *pb.State) { decision = watch.Step(state, m.ID.NodeID, poll.check, time.Now()) })
+		m.DB.View(func(state *pb.State) {
+			if poll.check != nil {
+				ups.CheckRuntime(state, poll.check, poll.reading.ChargePercent, poll.reading.RuntimeMS)
+			}
+			decision = watch.Step(state, m.ID.NodeID, poll.check, poll.reading.RuntimeMS, time.Now())
+		})
+		s.poll.Store(&poll)
 		if decision.Command != nil {
 			proposeForUPS(m, decision.Command)
 		}

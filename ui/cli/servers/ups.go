@@ -37,7 +37,7 @@ func printUPS(a *kit.App, res *connect.Response[apipb.UpsInfo], err error) error
 		return nil
 	}
 	span := func(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }
-	when := "at a low battery"
+	when := "when the battery runs short"
 	if s.AfterMs > 0 {
 		when += ", or after " + span(s.AfterMs) + " on battery"
 	}
@@ -98,7 +98,7 @@ it first. Settings that are not given stay as they are.`,
 		RunE:              c.app.SingleRequest(c.run),
 	}
 	f := c.cmd.Flags()
-	f.DurationVar(&c.after, "after", 0, "shut down after this `time` on battery; 0: only at a low battery")
+	f.DurationVar(&c.after, "after", 0, "also shut down after this `time` on battery; 0: only when the battery runs short")
 	f.DurationVar(&c.resumeAfter, "resume-after", 0, "start again after this `time` on mains power; 0: two minutes")
 	f.BoolVar(&c.stop, "stop", false, "shut the VMs down instead of saving them")
 	f.BoolVar(&c.switchOff, "switch-off", false, "switch the servers off after the shutdown")

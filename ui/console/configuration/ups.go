@@ -57,9 +57,9 @@ func upsPanel(a kit.Request) kit.Panel {
 }
 
 func upsFacts(a kit.Request, s *apipb.UpsSettings) []kit.Fact {
-	when := a.T("at a low battery")
+	when := a.T("when the battery runs short")
 	if s.AfterMs > 0 {
-		when = a.T("at a low battery, or after %s on battery", a.SpanText(s.AfterMs))
+		when = a.T("when the battery runs short, or after %s on battery", a.SpanText(s.AfterMs))
 	}
 	return []kit.Fact{
 		{Name: a.T("Address"), Text: s.Address},
@@ -90,7 +90,7 @@ var setUPS = kit.Wizard{
 				Hint: "The name of the UPS and its server, as in ups@nas.corp.example. Every node tries it first.",
 			},
 			kit.DurationField(kit.Field{
-				Name: "after", Label: "Time on battery before the shutdown", Hint: "Empty: until the battery is low.",
+				Name: "after", Label: "Time on battery before the shutdown", Hint: "Empty: until the battery runs short.",
 			}, s.GetAfterMs()),
 			kit.DurationField(kit.Field{
 				Name: "resume-after", Label: "Time on mains power before the start", Hint: "Empty: two minutes.",
