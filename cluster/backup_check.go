@@ -3,6 +3,7 @@ package cluster
 import (
 	"maps"
 	"slices"
+	"time"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -15,6 +16,32 @@ type Verification struct {
 	How             *pb.BackupVerification
 }
 
+const (
+	// DefaultVerifyEvery applies to a schedule that does not say how often it verifies. All later restore points build on the first, so
+	// damage that nobody reads spoils them all.
+	DefaultVerifyEvery = 7 * 24 * time.Hour
+	// NeverVerify is the interval of a schedule whose verification is switched off. As an interval, it also holds on nodes of the
+	// previous release.
+	NeverVerify = 100 * 365 * 24 * time.Hour
+)
+
+// VerificationOf returns how a schedule verifies its restore points, or nil if that is switched off.
+func VerificationOf(b *pb.BackupSchedule) *pb.BackupVerification {
+	switch {
+	case b.Verification == nil:
+		return &pb.BackupVerification{EveryMs: DefaultVerifyEvery.Milliseconds()}
+	case b.Verification.EveryMs == NeverVerify.Milliseconds():
+		return nil
+	}
+	return b.Verification
+}
+
+// LacksVerification reports whether the restore points that a schedule makes of a VM were not read yet, or not for two intervals.
+func LacksVerification(b *pb.BackupSchedule, g *pb.Group) bool {
+	how, point, last := VerificationOf(b), g.Backups.GetLatest()[b.Target], g.Backups.GetChecks()[b.Target]
+	return how != nil && point != nil && (last == nil || point.AtMs-last.PointMs > 2*max(how.EveryMs, b.EveryMs))
+}
+
 // NextVerification returns what a node verifies next: of the VMs that it owns, the one whose last verification is the oldest. The
 // interval is measured between restore points, so a verification follows a backup, in the same quiet hours. It waits for the
 // node's backups. After a failure, the next restore point is verified.
@@ -22,7 +49,8 @@ func NextVerification(s *pb.State, node uint64, busyTargets ...string) (next Ver
 	var oldest int64
 	for _, name := range slices.Sorted(maps.Keys(s.BackupSchedules)) {
 		b := s.BackupSchedules[name]
-		if b.Verification == nil || slices.Contains(busyTargets, b.Target) {
+		how := VerificationOf(b)
+		if how == nil || slices.Contains(busyTargets, b.Target) {
 			continue
 		}
 		for _, g := range s.Groups {
@@ -36,9 +64,9 @@ func NextVerification(s *pb.State, node uint64, busyTargets ...string) (next Ver
 				continue
 			}
 			// Half an interval of the backups keeps a restore point that is a little early from postponing the verification.
-			due := last == nil || last.Fault != "" || point.AtMs-last.PointMs >= b.Verification.EveryMs-b.EveryMs/2 || point.AtMs < last.PointMs
+			due := last == nil || last.Fault != "" || point.AtMs-last.PointMs >= how.EveryMs-b.EveryMs/2 || point.AtMs < last.PointMs
 			if at := last.GetAtMs(); due && (!is || at < oldest || at == oldest && g.Name < next.Machine) {
-				next = Verification{g.Name, b.Target, point, b.Verification}
+				next = Verification{g.Name, b.Target, point, how}
 				is = true
 				oldest = at
 			}

@@ -112,3 +112,25 @@ func TestReportIsMadeOnceADay(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleVerifiesUnlessThatIsSwitchedOff(t *testing.T) {
+	d := withVerification(t)
+	b, g := d.s.BackupSchedules["nightly"], d.s.Groups["sql"]
+	b.Verification = nil // as in a schedule of an earlier release
+	setLatest(g, "nas", &pb.BackupPoint{Id: "first"})
+	v, due := NextVerification(d.s, g.Owner)
+	if !due || !LacksVerification(b, g) {
+		t.Fatalf("the first restore point of a default schedule is due: %v, and unconfirmed: %v; want both", due, LacksVerification(b, g))
+	}
+	d.recordCheck(v.Point, "")
+	for day, want := range map[int64]bool{0: false, 14: false, 15: true} {
+		setLatest(g, "nas", &pb.BackupPoint{Id: fmt.Sprint(day), AtMs: day * dayMs})
+		if got := LacksVerification(b, g); got != want {
+			t.Errorf("LacksVerification %d days after the last one = %v, want %v", day, got, want)
+		}
+	}
+	b.Verification, g.Backups.Checks = &pb.BackupVerification{EveryMs: NeverVerify.Milliseconds()}, nil
+	if _, due := NextVerification(d.s, g.Owner); due || LacksVerification(b, g) {
+		t.Error("a schedule that never verifies still wants a verification")
+	}
+}

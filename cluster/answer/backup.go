@@ -36,7 +36,7 @@ func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleIn
 		Window: plan.Window.String(), TimeZone: cmp.Or(b.Zone, "UTC"), Keep: cluster.KeepOf(b).String(), NextMs: next.From.UnixMilli(),
 		Tags: slices.Clone(b.Tags),
 	}
-	if v := b.Verification; v != nil {
+	if v := cluster.VerificationOf(b); v != nil {
 		info.VerifyEvery = schedule.EveryText(time.Duration(v.EveryMs) * time.Millisecond)
 		info.VerifyBoot, info.VerifyExpect = v.Boot, v.ConsoleText
 	}

@@ -49,8 +49,11 @@ func wellCluster() *pb.State {
 func runningVM(name string) *pb.Group {
 	return &pb.Group{
 		Name: name, Type: cluster.TypeVM, Volume: "V", Owner: 1, MemoryMib: 2048, Desire: pb.Desire_DESIRE_STARTED, Check: &pb.MachineCheck{},
-		Status:  &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: 1},
-		Backups: &pb.Backups{Latest: map[string]*pb.BackupPoint{"nas": {Id: "p1", AtMs: verdictNow.UnixMilli()}}},
+		Status: &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: 1},
+		Backups: &pb.Backups{
+			Latest: map[string]*pb.BackupPoint{"nas": {Id: "p1", AtMs: verdictNow.UnixMilli()}},
+			Checks: map[string]*pb.BackupCheck{"nas": {Point: "p1", PointMs: verdictNow.UnixMilli()}},
+		},
 	}
 }
 

@@ -110,17 +110,17 @@ const maxExpect = 200
 
 // readVerification reads what was typed for --verify-every, --verify-boot and --verify-expect.
 func readVerification(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) error {
+	v := cluster.VerificationOf(b)
 	if r.VerifyEvery != nil && meansNever(*r.VerifyEvery) {
-		b.Verification = nil
+		v, b.Verification = nil, &pb.BackupVerification{EveryMs: cluster.NeverVerify.Milliseconds()}
 	} else if r.VerifyEvery != nil {
 		every, err := schedule.ParseEvery(*r.VerifyEvery)
 		if err != nil {
 			return rpcerr.Invalid(catalog.VerifyIntervalInvalid.Err(err))
 		}
-		b.Verification = cmp.Or(b.Verification, &pb.BackupVerification{})
-		b.Verification.EveryMs = every.Milliseconds()
+		v = cmp.Or(v, &pb.BackupVerification{})
+		v.EveryMs = every.Milliseconds()
 	}
-	v := b.Verification
 	if v == nil && (r.GetVerifyBoot() || r.GetVerifyExpect() != "") {
 		return rpcerr.Invalid(catalog.ScheduleVerifiesNothing.Err(b.Name))
 	} else if v == nil {
@@ -140,6 +140,7 @@ func readVerification(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) e
 	case len(v.ConsoleText) > maxExpect || strings.ContainsFunc(v.ConsoleText, unicode.IsControl):
 		return rpcerr.Invalid(catalog.VerifyExpectInvalid.Err(fmt.Sprintf("%.40q", v.ConsoleText), maxExpect))
 	}
+	b.Verification = v
 	return nil
 }
 

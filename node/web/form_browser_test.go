@@ -57,7 +57,7 @@ func TestPickersReplaceSyntax(t *testing.T) {
 	b.Sees("--every 6h --keep 3,7d,12m --window 22:00-04:30 --time-zone Asia/Tokyo")
 	b.Press("Back")
 	b.Until("see the values again", `[...document.querySelectorAll(".picker:not([hidden]) :is(input, select):not([type=radio])")]
-		.map(e => e.value).join() === "6,h,22:00,04:30,Asia/Tokyo,3,,7,,12,,,d"`)
+		.map(e => e.value).join() === "6,h,22:00,04:30,Asia/Tokyo,3,,7,,12,,7,d"`)
 
 	b.Open(s.URL + "/wizard?do=vm-failover&name=vWS08-DC01")
 	pick(b, "preferred", 1, "")

@@ -62,7 +62,7 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("backup run without a guest agent printed %q, want \"has not been found\"", out)
 	}
 	s.Home("s2")
-	s.Tell("%s", s.Must("s1", "backup", "schedule", "--every", "1 day", "--keep", "7d,4w"))
+	s.Tell("%s", s.Must("s1", "backup", "schedule", "--every", "1 day", "--keep", "7d,4w", "--verify-every", "never"))
 	s.Eventually("the schedule has made a point", func() error {
 		if points := backupPoints(s); len(points) != 2 || points[1].Schedule != "default" {
 			return fmt.Errorf("%+v", points)

@@ -57,6 +57,7 @@ func (w *world) addBackups(do func(*pb.Command)) {
 	})
 	do(&pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
 		Name: "often", Target: backupTarget, EveryMs: time.Minute.Milliseconds(), Keep: &pb.BackupKeep{Last: keptPoints},
+		Verification: &pb.BackupVerification{EveryMs: cluster.NeverVerify.Milliseconds()}, // no simulated node verifies
 	}}}})
 }
 

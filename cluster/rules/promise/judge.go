@@ -251,6 +251,9 @@ func (j *judging) backups() {
 			if cluster.Covers(b, g) && g.Backups.GetLatest()[b.Target] == nil {
 				j.addVM(catalog.NoFirstBackup, g.Name, message.Text{})
 				break
+			} else if cluster.Covers(b, g) && cluster.LacksVerification(b, g) {
+				j.addVM(catalog.BackupsNotVerified, g.Name, message.Text{})
+				break
 			}
 		}
 	}

@@ -36,8 +36,8 @@ Without a window, the first backup starts immediately.
 that have one. The units are h, d, w, m and y; a bare number keeps that many of the latest restore
 points. Restore points from `+"`clusterctl backup run`"+` are never removed.
 
---verify-every 7d reads a VM's new restore point back if the last one that was verified is that much
-older. --verify-boot also starts it, as backup verify --boot does, unless it is encrypted.`,
+A VM's new restore point is read back if the last one that was verified is older by the time of
+--verify-every. --verify-boot also starts it, as backup verify --boot does, unless it is encrypted.`,
 		`  clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
   clusterctl backup schedule --name databases --machines vWS08-SQL01 --every 1h --keep 24h
   clusterctl backup schedule --verify-every 7d --verify-boot`,
@@ -54,7 +54,7 @@ older. --verify-boot also starts it, as backup verify --boot does, unless it is 
 	f.StringArrayVar(&c.req.Tags, "tag", nil, "back up the VMs that have this `tag` when a backup is due; can be repeated")
 	f.BoolVar(&c.req.All, "all", false, "back up all VMs, including those added later (the default)")
 	f.StringSliceVar(&c.req.Except, "except", nil, "back up all but these `VMs`")
-	f.String("verify-every", "", "`time` between two verified restore points of a VM, as in 7d, or never (the default)")
+	f.String("verify-every", "", "`time` between two verified restore points of a VM, or never (default 7d)")
 	f.BoolVar(&c.boot, "verify-boot", false, "also boot the verified restore points, without networking")
 	f.String("verify-expect", "", "`text` on the serial console that indicates a successful boot (default: the guest agent responds)")
 	addTargetFlag(c.app, cmd, &c.req.Target, "the only one")

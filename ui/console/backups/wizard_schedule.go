@@ -68,7 +68,7 @@ func scheduleFields(a kit.Request, in kit.Input) ([]kit.Field, error) {
 		if s == nil {
 			name.Value = "default"
 		}
-		s = &apipb.BackupScheduleInfo{Every: "1d", Keep: "7d,4w,12m", Window: "22:00-06:00"}
+		s = &apipb.BackupScheduleInfo{Every: "1d", Keep: "7d,4w,12m", Window: "22:00-06:00", VerifyEvery: "7d"}
 	case s == nil:
 		return nil, i18n.Fault("there is no schedule %q", name.Value)
 	}
@@ -205,7 +205,7 @@ func readVerification(in kit.Input, r *apipb.BackupScheduleSetRequest, old *apip
 	switch {
 	case every == "" && boot:
 		return nil, i18n.Fault("say how often the restore points are verified, as in 7d")
-	case every == "" && old.GetVerifyEvery() == "":
+	case every == "" && old != nil && old.VerifyEvery == "":
 		return nil, nil
 	case every == "":
 		r.VerifyEvery = new("never")
