@@ -22,6 +22,9 @@ func (h *Handlers) QuickMigrate(
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
+	if err := checkKeepsFiles(m, r.Msg.Vm); err != nil {
+		return err
+	}
 	to, from, err := moveTarget(m, r.Msg.Vm, r.Msg.To)
 	if err != nil {
 		return err

@@ -24,6 +24,9 @@ func (h *Handlers) VmSave(ctx context.Context, r *connect.Request[apipb.VmSaveRe
 	if err != nil {
 		return nil, err
 	}
+	if err := checkKeepsFiles(m, r.Msg.Name); err != nil {
+		return nil, err
+	}
 	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: r.Msg.Name}}})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,9 @@ func (h *Handlers) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRe
 	if err := checkNeverCut(m, q); err != nil {
 		return nil, err
 	}
+	if err := checkKeepsFiles(m, q.Name); err != nil && !q.Hard {
+		return nil, err
+	}
 	cmd := &pb.GroupDesire{Name: q.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: q.Hard}
 	limit := member.RoleWait
 	may := time.Duration(0)
@@ -92,4 +95,14 @@ func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) error {
 		return rpcerr.Refused(catalog.StopOfGroup.Err(q.Name))
 	}
 	return nil
+}
+
+// checkKeepsFiles refuses to end the process of a VM whose deleted files exist only as long as it has them open.
+func checkKeepsFiles(m *member.Member, name string) (err error) {
+	m.DB.View(func(s *pb.State) {
+		if g := s.Groups[name]; g != nil && len(cluster.LostFiles(g)) > 0 {
+			err = rpcerr.Refused(catalog.StopWouldLoseFiles.Err(name))
+		}
+	})
+	return err
 }
