@@ -166,11 +166,8 @@ var (
 	VolumeClosed = refusalOf("volume", "volume-closed",
 		"{volume} is in maintenance or is being removed: see `{action}`",
 		"csv list")
-	DiskOnOtherVolume  = phrase("disk-on-other-volume", "{vm} has a disk on another volume: {cause}")
-	DiskOfOtherVMs     = phrase("disk-of-other-vms", "{path} is a disk of {others:vm}: remove it there first")
-	DiskMaybeOfOtherVM = phrase("disk-maybe-of-other-vm",
-		"{path} may be a disk of a VM on {unknown}, which cannot be read now: see `{action}`",
-		"csv list")
+	DiskOnOtherVolume      = phrase("disk-on-other-volume", "{vm} has a disk on another volume: {cause}")
+	DiskOfOtherVMs         = phrase("disk-of-other-vms", "{path} is a disk of {others:vm}: remove it there first")
 	DiskNotRemoved         = phrase("disk-not-removed", "the disk {path} was not removed: {cause}")
 	DiskNotRestorableNow   = phrase("disk-not-restorable-now", "the disk {path} cannot be restored now: {unreadable}")
 	DiskRestoreFailed      = phrase("disk-restore-failed", "restore the disk {path}: {cause}")

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"maps"
@@ -9,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -227,92 +225,9 @@ func (a *Agent) InstallFrom(spec *vm.Spec, r *apipb.VmCreateRequest, root bool) 
 	return func() { spec.Opened.Close() }, nil
 }
 
-// MediaUsers returns, by file path, the VMs that name the file in their settings or use it as a backing file,
-// including VMs that are not highly available. unknown lists the volumes whose VMs cannot be read.
-func (a *Agent) MediaUsers() (by map[string][]string, unknown []string) {
-	type found struct {
-		volume string
-		places []vm.Place
-		err    error
-	}
-	here, unknown := a.readableVolumes()
-	results := make(chan found, len(here)) // buffered, so that a late goroutine does not block
-	for _, volume := range here {
-		go func() {
-			places, err := a.PlacesOn(volume)
-			results <- found{volume, places, err}
-		}()
-	}
-	by = map[string][]string{}
-	for late := time.After(settingsTimeout); len(here) > 0; {
-		select {
-		case f := <-results:
-			here = slices.DeleteFunc(here, func(v string) bool { return v == f.volume })
-			if f.err != nil {
-				a.Log.Warn("cannot list the VMs on a volume", zap.String("volume", f.volume), zap.Error(f.err))
-				unknown = append(unknown, f.volume)
-			}
-			for _, p := range f.places {
-				for _, path := range append(p.Files(), p.Bases()...) {
-					by[path] = append(by[path], p.Name)
-				}
-			}
-		case <-late:
-			return by, append(unknown, here...)
-		}
-	}
-	return by, unknown
-}
-
-// PlacesOn returns all VMs whose directories are on a volume.
-func (a *Agent) PlacesOn(volume string) ([]vm.Place, error) {
-	entries, err := os.ReadDir(filepath.Join(a.Server.Opt.StorageDir, volume))
-	if err != nil {
-		return nil, err
-	}
-	var out []vm.Place
-	for _, e := range entries {
-		if !e.IsDir() || vm.CheckName(e.Name()) != nil {
-			continue
-		}
-		folder := a.Folder(volume, e.Name())
-		s, err := vm.Load(folder)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // not a VM directory
-		} else if err != nil {
-			a.Log.Warn("cannot read the settings of a VM", zap.String("machine", e.Name()), zap.Error(err))
-			continue
-		}
-		out = append(out, vm.Place{Settings: s, Folder: folder})
-	}
-	return out, nil
-}
-
-// PlacesOnVolumes returns the VMs on all volumes that respond on this node, including VMs that are not highly
-// available.
-func (a *Agent) PlacesOnVolumes() []vm.Place {
-	all, _ := a.ReadablePlaces()
-	return all
-}
-
-// ReadablePlaces is PlacesOnVolumes, and also returns the volumes whose VMs cannot be read.
-func (a *Agent) ReadablePlaces() (all []vm.Place, unread []string) {
-	here, unread := a.readableVolumes()
-	for _, volume := range here {
-		ctx, cancel := context.WithTimeout(a.Ctx, settingsTimeout)
-		places, err := Awaited(ctx, func() ([]vm.Place, error) { return a.PlacesOn(volume) })
-		cancel()
-		if err != nil {
-			unread = append(unread, volume)
-		}
-		all = append(all, places...)
-	}
-	return all, unread
-}
-
 // Unused returns an error if a VM uses, or may use, an image.
 func (a *Agent) Unused(path string) error {
-	by, unknown := a.MediaUsers()
+	by, incomplete := a.FileUsers("")
 	importing := ""
 	a.DB.View(func(s *pb.State) { importing = cluster.ImportingFrom(s, path) })
 	switch names := by[path]; {
@@ -320,10 +235,8 @@ func (a *Agent) Unused(path string) error {
 		return rpcerr.Refused(catalog.ImageBeingCopied.Err(importing, path))
 	case len(names) > 0:
 		return rpcerr.Refused(catalog.ImageInUse.Err(path, message.ListOf(names, ", "), names[0]))
-	case len(unknown) > 0:
-		return rpcerr.Refused(catalog.ImageMaybeInUse.Err(message.ListOf(unknown, ", "), path))
 	}
-	return nil
+	return incomplete
 }
 
 // withoutUnreachableISO ejects the ISO image of a starting VM if the image is on a different volume that this

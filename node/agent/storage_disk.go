@@ -10,7 +10,6 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
-	"quorate/internal/message"
 	"quorate/resources/vm"
 )
 
@@ -113,11 +112,11 @@ func (v *storageMoves) removeFiles(left cluster.RemoveLeftover, isLate bool) err
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(folder, path)
 	}
-	switch users, unknown := v.a.MediaUsers(); {
+	switch users, incomplete := v.a.FileUsers(""); {
 	case len(users[path]) > 0:
 		return nil
-	case isLate && len(unknown) > 0:
-		return catalog.ImageMaybeInUse.Err(message.ListOf(unknown, ", "), path)
+	case isLate && incomplete != nil:
+		return incomplete
 	}
 	return vm.RemoveDiskFile(path)
 }

@@ -37,7 +37,7 @@ func (h *Handlers) BackupRestore(
 	if err != nil {
 		return err
 	}
-	if req.Msg.Disk != "" && (req.Msg.Disconnected || req.Msg.Network != "" || req.Msg.Place != nil) {
+	if req.Msg.Disk != "" && (req.Msg.Connected || req.Msg.Disconnected || req.Msg.Network != "" || req.Msg.Place != nil) {
 		return rpcerr.Invalid(catalog.DiskRestoreWithVMOptions.Err(req.Msg.Disk))
 	}
 	restore := r.restoreVM
@@ -133,6 +133,11 @@ func (s *restoration) Plan(ctx context.Context, target provision.Target) (plan p
 		return plan, err
 	}
 	p.Replace = target.Replaces
+	if p.Replace {
+		if p.Present, err = r.presentDisks(p); err != nil {
+			return plan, err
+		}
+	}
 	p.Keeps = r.m.TakesDisks
 	p.Discard = r.m.ReplaceVia(target.Volume, target.Name, &s.to.Trash)
 	if p.Renew, err = needsNewIdentity(ctx, r, p, target.Name, s.request); err != nil {

@@ -2,16 +2,23 @@ package backups
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"quorate/cluster/api/apipb"
+	"quorate/host/files/trash"
 	"quorate/internal/catalog"
 	"quorate/internal/rpcerr"
+	"quorate/node/member"
 	"quorate/node/provision"
 	"quorate/node/provision/quota"
 	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
 )
 
 // describeRestore reserves the quota for a VM, and lists in the update what would be lost. Nothing is written.
@@ -24,7 +31,7 @@ func (r reading) describeRestore(ctx context.Context, p vm.FromPoint, to *apipb.
 		return plan, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if _, stored := p.Sizes[name]; !stored {
+		if _, stored := p.Sizes[name]; !stored && p.Present[name].Path == "" {
 			to.EmptyDisks = append(to.EmptyDisks, filepath.Base(files[name]))
 		}
 	}
@@ -42,6 +49,9 @@ func (r reading) describeRestore(ctx context.Context, p vm.FromPoint, to *apipb.
 	}
 	if plan.Bytes, err = r.store.DataSize(ctx, r.reading(r.key)); err != nil {
 		return plan, withRPCCode(r.recordIfDamaged(ctx, err))
+	}
+	for _, d := range p.Present {
+		plan.Bytes += trash.SpaceOf(restored.PathOf(d))
 	}
 	// Only the sum of the data is known, so this is the least that remains for the directory. A full volume fails the restore cleanly.
 	for _, d := range restored.Annexed() {
@@ -64,4 +74,28 @@ func (r reading) describeReplacement(restored vm.Place, to *apipb.BackupUpdate) 
 		}
 	}
 	return nil
+}
+
+// presentDisks returns the VM's own disks for those that were excluded from its restore point, because they exist nowhere else.
+func (r reading) presentDisks(p vm.FromPoint) (map[string]vm.Disk, error) {
+	original, err := p.Original()
+	if err != nil {
+		return nil, withRPCCode(err)
+	}
+	current, kept := member.PlaceOf(p.Folder), map[string]vm.Disk{}
+	for _, d := range original.Disks {
+		present, has := changes.Counterpart(current.Settings, d)
+		if _, stored := p.Sizes[d.Path]; stored || !d.NoBackup || !has || !strings.EqualFold(current.UUID, original.UUID) {
+			continue
+		}
+		if err := r.m.ReachesDisks(vm.Place{Name: current.Name, Disks: []vm.Disk{present}, Folder: p.Folder}); err != nil {
+			return nil, err
+		}
+		if _, err := os.Lstat(current.PathOf(present)); err == nil {
+			kept[d.Path] = present
+		} else if !errors.Is(err, fs.ErrNotExist) { // a lost disk may be the reason for the restore
+			return nil, err
+		}
+	}
+	return kept, nil
 }

@@ -83,8 +83,9 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 		return nil, rpcerr.Refused(catalog.DiskExists.Err(name, present.Path))
 	} else if to.Replaces {
 		to.Disk = present.Path
-		if path, user := r.m.UsedByOthers(name, place.Folder); path != "" {
-			return nil, rpcerr.Refused(catalog.DiskUsedByOtherVM.Err(user, path, name))
+		refusal := func(user, path string) error { return catalog.DiskUsedByOtherVM.Err(user, path, name) }
+		if err := r.m.CheckNotUsedByOthers(name, place.Folder, refusal); err != nil {
+			return nil, err
 		}
 	}
 	if err := r.m.ReachesDisks(place); err != nil {
@@ -98,7 +99,7 @@ func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apip
 	if !to.Replaces {
 		on = to.Volume
 	}
-	free, err := r.m.Agent.Bin(on).AvailableFor(need)
+	free, err := r.m.Agent.Bin(on).SpaceForCopies()
 	if err == nil && free < need {
 		err = rpcerr.Refused(catalog.DiskRestoreNeedsSpace.Err(d.Path, (need+1<<20-1)>>20, on, free>>20))
 	}

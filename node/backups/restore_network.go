@@ -1,6 +1,8 @@
 package backups
 
 import (
+	"strings"
+
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/catalog"
@@ -16,20 +18,26 @@ func (r reading) connectAsAsked(p vm.FromPoint, req *apipb.BackupRestoreRequest,
 	switch {
 	case network != "" && req.Disconnected:
 		return p, rpcerr.Invalid(catalog.DisconnectedAndNetwork.Err(network))
+	case req.Connected && (network != "" || req.Disconnected):
+		return p, rpcerr.Invalid(catalog.ConnectedAndOtherChoice.Err())
 	case network != "":
 		if network, err = r.m.NetworkFor(network); err != nil {
 			return p, err
 		}
 	case !req.Disconnected:
-		settings, _, _, err := p.Settings()
-		if len(settings.Networks) > 0 {
+		settings, err := p.Original()
+		if err != nil || len(settings.Networks) == 0 {
+			return p, withRPCCode(err)
+		} else if req.Connected {
 			to.Twin = r.originalOf(to.Name)
+			return p, nil
+		} else if r.originalOf(to.Name) == "" && !r.existsElsewhere(settings.UUID, p.Folder) {
+			return p, nil
 		}
-		return p, withRPCCode(err)
 	}
 	to.Isolated = true
 	p, err = p.WithSettings(func(s vm.Settings) (vm.Settings, error) {
-		if req.Disconnected {
+		if network == "" {
 			return changes.Disconnect(s), nil
 		}
 		return changes.Isolate(s, network)
@@ -45,4 +53,16 @@ func (r reading) originalOf(restored string) (name string) {
 		}
 	})
 	return name
+}
+
+// existsElsewhere reports whether the VM with a UUID is in another directory than the given one, as after a rename. A VM that is
+// replaced by its own restore point does not.
+func (r reading) existsElsewhere(uuid, folder string) (exists bool) {
+	for _, p := range r.m.Agent.Inventory().Places {
+		if strings.EqualFold(p.UUID, uuid) && p.Folder == folder {
+			return false
+		}
+		exists = exists || strings.EqualFold(p.UUID, uuid)
+	}
+	return exists
 }

@@ -69,7 +69,10 @@ func (m *Member) DiscardAnnexed(old vm.Place) error {
 	if err := m.ReachesDisks(old); err != nil {
 		return err
 	}
-	users, _ := m.Agent.MediaUsers()
+	users, err := m.Agent.FileUsers("")
+	if err != nil {
+		return catalog.DiskNotRemoved.Err(disks[0].Path, err)
+	}
 	var errs []error
 	for _, d := range disks {
 		if _, err := os.Lstat(d.Path); errors.Is(err, fs.ErrNotExist) || len(users[d.Path]) > 0 {

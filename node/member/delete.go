@@ -26,15 +26,14 @@ func (m *Member) FindOnly(name, volume string) (string, error) {
 	return found, nil
 }
 
-// UsedByOthers returns a file in a VM's directory that another VM uses, and that VM.
-func (m *Member) UsedByOthers(name, folder string) (path, user string) {
-	by, _ := m.Agent.MediaUsers()
-	for _, path := range slices.Sorted(maps.Keys(by)) {
-		for _, user := range by[path] {
-			if user != name && agent.IsBelow(folder, path) {
-				return path, user
-			}
+// CheckNotUsedByOthers refuses a change of a VM's directory if another VM uses, or may use, a file in it. refusal says what is wrong
+// with such a use.
+func (m *Member) CheckNotUsedByOthers(name, folder string, refusal func(user, path string) error) error {
+	users, incomplete := m.Agent.FileUsers(name)
+	for _, path := range slices.Sorted(maps.Keys(users)) {
+		if agent.IsBelow(folder, path) {
+			return rpcerr.Refused(refusal(users[path][0], path))
 		}
 	}
-	return "", ""
+	return incomplete
 }

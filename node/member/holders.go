@@ -44,7 +44,7 @@ func (h Holders) add(uuid string, holder Holder) {
 
 // Holders reads the settings of all VMs on the volumes and in the trash.
 func (m *Member) Holders(ctx context.Context) Holders {
-	all, places := Holders{}, m.Agent.PlacesOnVolumes()
+	all, places := Holders{}, m.Agent.Inventory().Places
 	m.DB.View(func(s *pb.State) {
 		for _, p := range places {
 			holder := Holder{Name: p.Name, Tags: p.Tags, Folder: p.Folder}

@@ -137,14 +137,17 @@ func (m *Member) RunningMachine(ctx context.Context, name string) (*vm.Machine, 
 }
 
 // SharedWithOthers returns a highly available VM other than self that has the UUID, a MAC address or a disk
-// of place, and the shared value.
-func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string) {
-	all := m.Agent.Machines()
+// of place, and the shared value. It fails if it finds none, but could not read all VMs.
+func (m *Member) SharedWithOthers(place vm.Place, self string) (other, shared string, err error) {
+	all, incomplete := m.Agent.Identities()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if shared := place.Shares(all[name]); shared != "" && name != self {
-			return name, shared
+			return name, shared, nil
 		}
 	}
-	other, identity := m.Agent.RunsWithIdentityOf(self, place.Settings) // a running process may have different settings than its file
-	return other, identity.String()
+	// A running process may have different settings than its file.
+	if other, identity := m.Agent.RunsWithIdentityOf(self, place.Settings); other != "" {
+		return other, identity.String(), nil
+	}
+	return "", "", incomplete
 }

@@ -51,17 +51,18 @@ func (p *procedure) checkIdentity(ctx context.Context, plan Plan) error {
 	if plan.Identity == nil || plan.MayShare && !p.Start && !p.target.Replaces {
 		return nil
 	}
-	if other, shared := p.node.SharedWithOthers(vm.Place{Settings: *plan.Identity, Folder: p.target.Folder}, p.Name); other != "" {
+	other, shared, err := p.node.SharedWithOthers(vm.Place{Settings: *plan.Identity, Folder: p.target.Folder}, p.Name)
+	if other != "" {
 		return rpcerr.Refused(catalog.IdentityTaken.Err(plan.Origin, shared, other, plan.IfShared))
 	}
-	return nil
+	return err
 }
 
 func (p *procedure) checkSpace(plan Plan) error {
 	if plan.Bytes == 0 {
 		return nil
 	}
-	free, err := p.node.Available(p.Volume, plan.Bytes)
+	free, err := p.node.SpaceForCopies(p.Volume)
 	if err != nil || free >= plan.Bytes {
 		return err
 	}

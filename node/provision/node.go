@@ -41,9 +41,12 @@ type Storage interface {
 	// CheckReserved refuses the name of a standby replica, unless uuid is that of its VM.
 	CheckReserved(ctx context.Context, name, uuid string) error
 	// SharedWithOthers returns a highly available VM other than self that has the UUID, a MAC address or a disk of place.
-	SharedWithOthers(place vm.Place, self string) (other, shared string)
-	// Available returns the free space of a volume, with that of its trash as far as need requires.
-	Available(volume string, need int64) (int64, error)
+	SharedWithOthers(place vm.Place, self string) (other, shared string, err error)
+	// SpaceForCopies returns how many bytes may be written to a volume without evicting its trash or pausing its VMs.
+	SpaceForCopies(volume string) (int64, error)
+	// GuardSpace returns a context that ends as soon as that space is used up. end lifts the guard, and returns a refusal if it has acted.
+	// It may be called again.
+	GuardSpace(ctx context.Context, volume string) (guarded context.Context, end func() error)
 	// Displace refuses to replace a VM whose files another VM uses. cleanUp is called once the VM is replaced.
 	Displace(old Target) (cleanUp func(context.Context) error, err error)
 	// Checkpoints returns the list of checkpoints in a directory, or nil.

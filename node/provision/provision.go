@@ -6,7 +6,7 @@
 //  1. check the name, so that no claim interrupts a backup in vain
 //  2. claim the name, and check it again
 //  3. check the identity, the space, and that disks which are incomplete still have their origin, which is pinned from here on
-//  4. have the source build the directory under a hidden name
+//  4. have the source build the directory under a hidden name, and stop it before it fills the volume
 //  5. commit the claim, after which the source gives the directory its name
 //  6. clean up after the VM that was replaced
 //  7. make the VM highly available, and adopt its checkpoints, which holds the restore point of disks that are incomplete
@@ -21,6 +21,7 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -131,10 +132,13 @@ func Run(ctx context.Context, n Node, r Request, source Source) (Result, error) 
 		if err := p.checkNameAgain(ctx); err != nil {
 			return err
 		}
-		if err := p.checkSource(ctx, source); err != nil {
-			return err
+		// The size of a copy is not always known before, and others write to the volume too.
+		ctx, endGuard := n.GuardSpace(ctx, p.Volume)
+		err := p.checkSource(ctx, source)
+		if err == nil {
+			err = p.build(ctx, source, endGuard)
 		}
-		if err := p.build(ctx, source); err != nil {
+		if err := cmp.Or(endGuard(), err); err != nil {
 			return err
 		}
 		ctx = context.WithoutCancel(ctx)
@@ -168,9 +172,12 @@ type procedure struct {
 }
 
 // build has the source make the directory, and commits the claim when the source asks for that.
-func (p *procedure) build(ctx context.Context, source Source) error {
+func (p *procedure) build(ctx context.Context, source Source, endGuard func() error) error {
 	committed := false
 	err := source.Build(ctx, p.target, func() error {
+		if err := endGuard(); err != nil {
+			return err
+		}
 		if !mutant.On("VM appears without a commit") {
 			if err := p.node.Commit(ctx); err != nil {
 				return err

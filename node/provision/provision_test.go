@@ -24,6 +24,10 @@ func (*lateNamesake) Claim(ctx context.Context, _ *pb.TaskBegin, do func(context
 	return do(ctx)
 }
 
+func (*lateNamesake) GuardSpace(ctx context.Context, _ string) (context.Context, func() error) {
+	return ctx, func() error { return nil }
+}
+
 func (n *lateNamesake) Build(_ context.Context, to Target, commit func() error) error {
 	n.entries = []Entry{{Volume: to.Volume, Name: to.Name, IsVM: true}}
 	return commit()

@@ -122,9 +122,9 @@ func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first p
 		maps.Copy(p.Files, final.Files) // its TPM
 		return nil
 	}
-	if _, err = p.Make(); errors.Is(err, errChanged) {
+	if _, err = p.Make(ctx); errors.Is(err, errChanged) {
 		if p, err = f.machineOf(ctx, last); err == nil {
-			_, err = p.Make()
+			_, err = p.Make(ctx)
 		}
 	}
 	if err != nil && last.ID != "" {

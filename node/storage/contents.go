@@ -43,10 +43,10 @@ func (h *Handlers) VolumeContents(
 		ctx, cancel := context.WithTimeout(ctx, contentsTimeout)
 		defer cancel()
 		return agent.Awaited(ctx, func() (*apipb.VolumeContentsResponse, error) {
-			places, unread := m.Agent.ReadablePlaces()
-			res, err := contentsOf(filepath.Join(m.Server.Opt.StorageDir, name), m.Agent.MediaOn(name).Folder, places)
+			vms := m.Agent.Inventory()
+			res, err := contentsOf(filepath.Join(m.Server.Opt.StorageDir, name), m.Agent.MediaOn(name).Folder, vms.Places)
 			if err == nil {
-				res.UnreadVolumes = unread
+				res.UnreadVolumes = vms.UnreadVolumes()
 			}
 			return res, err
 		})

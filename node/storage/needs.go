@@ -149,8 +149,8 @@ func ReadStoredNeeds(ctx context.Context, m *member.Member) (all StoredNeeds) {
 	return all
 }
 
-// storedNeedsTimeout is how long a volume may take to be read. After that it holds nothing up.
-const storedNeedsTimeout = 5 * time.Second
+// storedNeedsTimeout is how long a busy volume may take to be read. One that hangs is given up after agent.ReadTimeout.
+const storedNeedsTimeout = 2 * time.Minute
 
 func readNeedsOn(m *member.Member, volume string) (n StoredNeeds, err error) {
 	places, err := m.Agent.PlacesOn(volume)

@@ -14,7 +14,6 @@ import (
 	"quorate/internal/rpcerr"
 	"quorate/node/member"
 	"quorate/node/provision/quota"
-	"quorate/resources"
 )
 
 // QuotaList implements the service.
@@ -26,7 +25,8 @@ func (h *Handlers) QuotaList(
 		return caller.Role != access.TagUser || caller.RoleFor([]string{tag}).Includes(access.Reader)
 	}
 	return h.member.Respond(func(m *member.Member) (*apipb.QuotaListResponse, error) {
-		return &apipb.QuotaListResponse{Quotas: quotaInfos(quota.List(ctx, m, shows))}, nil
+		all, err := quota.List(ctx, m, shows)
+		return &apipb.QuotaListResponse{Quotas: quotaInfos(all)}, err
 	})
 }
 
@@ -52,14 +52,11 @@ func (h *Handlers) QuotaSet(ctx context.Context, r *connect.Request[apipb.QuotaS
 		return nil, err
 	}
 	return h.member.Respond(func(m *member.Member) (*apipb.QuotaInfo, error) {
-		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_QuotaSet{QuotaSet: set}}); err != nil {
+		usage, err := quota.Set(ctx, m, set)
+		if err != nil {
 			return nil, err
 		}
-		now := quotaInfos(quota.List(ctx, m, func(tag string) bool { return resources.SameLabel(tag, set.Tag) }))
-		if len(now) == 0 {
-			return nil, rpcerr.Refused(catalog.QuotaRemovedMeanwhile.Err(set.Tag))
-		}
-		return now[0], nil
+		return quotaInfos([]quota.Usage{usage})[0], nil
 	})
 }
 

@@ -33,14 +33,12 @@ func mayChangeDisks(m *member.Member, name, folder string, was, next vm.Settings
 	if err := m.ReachesDisks(touched); err != nil || !exclusive || len(touched.Annexed()) == 0 {
 		return err
 	}
-	users, unknown := m.Agent.MediaUsers()
+	users, incomplete := m.Agent.FileUsers(name)
 	path := touched.Annexed()[0].Path
-	if others := slices.DeleteFunc(users[path], func(user string) bool { return user == name }); len(others) > 0 {
+	if others := users[path]; len(others) > 0 {
 		return rpcerr.Refused(catalog.DiskOfOtherVMs.Err(path, others[0]))
-	} else if len(unknown) > 0 {
-		return rpcerr.Refused(catalog.DiskMaybeOfOtherVM.Err(path, unknown[0]))
 	}
-	return nil
+	return incomplete
 }
 
 // trashedAnnex finds the newest entry of an annexed disk that went to the trash with its VM.

@@ -351,7 +351,11 @@ func mayChange(m *member.Member, name, folder string, was, next vm.Settings) (er
 	if len(next.Networks) <= len(was.Networks) {
 		return nil
 	}
-	for other, place := range m.Agent.Machines() {
+	others, err := m.Agent.Identities()
+	if err != nil {
+		return err
+	}
+	for other, place := range others {
 		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" &&
 			(vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
 			return rpcerr.Refused(catalog.MACAddressTaken.Err(other, both))

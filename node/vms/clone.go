@@ -49,11 +49,12 @@ func (h *Handlers) VmClone(
 			return nil, err
 		}
 		request := provision.Request{Task: task, Name: next, Volume: volume, IfTaken: catalog.AnotherNameAdvice.With()}
-		if _, err := provision.Run(ctx, &provisioner.Node{Member: m}, request, &cloning{h: h, m: m, request: r.Msg}); err != nil {
+		source := &cloning{h: h, m: m, request: r.Msg}
+		if _, err := provision.Run(ctx, &provisioner.Node{Member: m}, request, source); err != nil {
 			return nil, err
 		}
 		m.Log.Info("VM cloned", zap.String("machine", name), zap.String("clone", next))
-		return &apipb.VmCloneResponse{Folder: m.Agent.Folder(volume, next), Volume: volume}, nil
+		return &apipb.VmCloneResponse{Folder: m.Agent.Folder(volume, next), Volume: volume, Disconnected: source.clone.Disconnect}, nil
 	})
 }
 
@@ -82,6 +83,8 @@ func (c *cloning) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	if c.clone.Seed, err = provisioner.SeedOfClone(c.request, settings); err != nil {
 		return provision.Plan{}, err
 	}
+	// A template never runs, and cloud-init gives a clone its own name and addresses.
+	c.clone.Disconnect = len(settings.Networks) > 0 && !c.request.Connected && !settings.Template && c.clone.Seed == nil
 	if err := flattenFor(ctx, m, &c.clone, name, c.request.Checkpoint); err != nil {
 		return provision.Plan{}, err
 	}

@@ -124,8 +124,9 @@ func checkOff(g *pb.Group) error {
 // filesToDelete describes what would be deleted with the VM in folder. It refuses to delete files that another VM
 // uses.
 func filesToDelete(m *member.Member, name, folder string) (*apipb.VmDeleteResponse, error) {
-	if path, user := m.UsedByOthers(name, folder); path != "" {
-		return nil, rpcerr.Refused(catalog.UsedPathWouldBeDeleted.Err(user, path, name))
+	refusal := func(user, path string) error { return catalog.UsedPathWouldBeDeleted.Err(user, path, name) }
+	if err := m.CheckNotUsedByOthers(name, folder, refusal); err != nil {
+		return nil, err
 	}
 	place := vm.Place{Folder: folder}
 	settings, err := vm.Load(folder)
@@ -139,9 +140,12 @@ func filesToDelete(m *member.Member, name, folder string) (*apipb.VmDeleteRespon
 	}
 	out := &apipb.VmDeleteResponse{Folder: filepath.Clean(folder), Stays: place.DisksElsewhere()}
 	if len(place.Annexed()) > 0 {
-		users, _ := m.Agent.MediaUsers()
+		users, err := m.Agent.FileUsers(name)
+		if err != nil {
+			return nil, err
+		}
 		out.Stays = slices.DeleteFunc(out.Stays, func(path string) bool {
-			own := vm.IsAnnexed(folder, path) && len(users[path]) <= 1
+			own := vm.IsAnnexed(folder, path) && len(users[path]) == 0
 			if own {
 				out.Disks = append(out.Disks, path)
 			}

@@ -26,7 +26,7 @@ func (h *Handlers) VmInventory(
 		return nil, err
 	}
 	res := &apipb.VmInventoryResponse{}
-	for _, p := range m.Agent.PlacesOnVolumes() {
+	for _, p := range m.Agent.Inventory().Places {
 		res.Machines = append(res.Machines, &apipb.VmInventoryEntry{
 			Name: p.Name, Volume: filepath.Base(filepath.Dir(p.Folder)), Tags: p.Tags, Template: p.Template,
 			Description: p.Description, MemoryMib: uint64(p.MemoryMiB), Cpus: uint32(p.CPUs),

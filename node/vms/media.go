@@ -3,10 +3,8 @@ package vms
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 	"uuid"
@@ -41,10 +39,9 @@ func (h *Handlers) MediaList(
 // ListMedia returns the images of the media library that this node can read.
 func ListMedia(m *member.Member) *apipb.MediaListResponse {
 	res := &apipb.MediaListResponse{}
-	by, unknown := m.Agent.MediaUsers()
-	if len(unknown) > 0 {
-		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its images are not listed, and it is unknown which images "+
-			"its VMs use", strings.Join(unknown, ", "), m.Server.Opt.Name))
+	by, incomplete := m.Agent.FileUsers("")
+	if incomplete != nil {
+		res.Notes = append(res.Notes, "the list of images or of their users is incomplete: "+rpcerr.TextOf(incomplete).String())
 	}
 	if own, is := m.Server.OwnMedia(); is {
 		if err := m.CheckDirectory(own.Folder); err != nil {

@@ -118,11 +118,9 @@ func (h *Handlers) checkRename(ctx context.Context, m *member.Member, name, next
 		return "", false, err
 	}
 	m.DB.View(func(s *pb.State) { err = cmp.Or(cluster.KeepsName(s, name), cluster.KeepsName(s, next)) })
-	if path, user := m.UsedByOthers(name, m.Agent.Folder(volume, name)); err == nil && path != "" {
-		err = catalog.RenameChangesUsedPath.Err(user, path)
-	}
 	if err != nil {
 		return "", false, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	return volume, false, nil
+	refusal := func(user, path string) error { return catalog.RenameChangesUsedPath.Err(user, path) }
+	return volume, false, m.CheckNotUsedByOthers(name, m.Agent.Folder(volume, name), refusal)
 }

@@ -108,7 +108,9 @@ func resumeProblems(ctx context.Context, m *member.Member, g *pb.Group, to *pb.C
 	if err != nil {
 		return nil, catalog.ResumeUnchecked.Err(g.Name, err)
 	}
-	if other, shared := m.SharedWithOthers(place, g.Name); other != "" {
+	if other, shared, err := m.SharedWithOthers(place, g.Name); err != nil {
+		return nil, err
+	} else if other != "" {
 		problems = append(problems, catalog.CheckpointIdentityTaken.With(shared, other))
 	}
 	if len(problems) > 0 {

@@ -49,7 +49,11 @@ func (t trashRestore) machine(ctx context.Context) error {
 	}
 	settings, _, _ := source.Settings() // a VM with invalid settings cannot start
 	tags, _ := t.currentTags(ctx, source.Revival, settings.Tags)
-	demand := quota.Demand{Machine: t.out.Name, Tags: tags, Size: quota.SizeIn(ctx, source.From, settings)}
+	size, err := quota.SizeIn(ctx, source.From, settings)
+	if err != nil {
+		return err
+	}
+	demand := quota.Demand{Machine: t.out.Name, Tags: tags, Size: size}
 	if err := quota.Admit(ctx, demand); err != nil || t.req.Check {
 		return err
 	}
@@ -124,7 +128,10 @@ func (r *revival) Plan(ctx context.Context, to provision.Target) (provision.Plan
 	}
 	rival := r.rivalFor(ctx, r.Revival)
 	if r.req.NewName != "" && to.Name != r.Name {
-		other, _ := r.m.SharedWithOthers(vm.Place{Settings: settings, Folder: to.Folder}, to.Name)
+		other, _, err := r.m.SharedWithOthers(vm.Place{Settings: settings, Folder: to.Folder}, to.Name)
+		if err != nil {
+			return plan, err
+		}
 		r.Renew = other != "" || rival != ""
 	} else if rival != "" {
 		return plan, rpcerr.Refused(catalog.UUIDTaken.Err(plan.Origin, rival, plan.IfShared))

@@ -67,9 +67,9 @@ var protectionForms = []formCase{
 			`place {best: true if_fits: true}`,
 	},
 	{
-		"restore-copy&name=vWS08-DC01&point=p3&target=nas", "nics=:same&on=WS08R2-S1", "--as vWS08-DC01-restored --on WS08R2-S1",
+		"restore-copy&name=vWS08-DC01&point=p3&target=nas", "nics=:same&on=WS08R2-S1", "--as vWS08-DC01-restored --on WS08R2-S1 --connected",
 		`BackupRestore point {machine: "vWS08-DC01" point: "p3" target: "nas"} new_name: "vWS08-DC01-restored" ` +
-			`place {node: "WS08R2-S1" if_fits: true}`,
+			`place {node: "WS08R2-S1" if_fits: true} connected: true`,
 	},
 	{
 		"point-remove&name=gone&point=p2&target=nas", "", "backup remove gone@p2 --target nas",

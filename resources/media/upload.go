@@ -30,8 +30,6 @@ const (
 	alignment = 4096
 	// spaceCheckInterval is the number of bytes between checks of the free space.
 	spaceCheckInterval = 64 << 20
-	// maxReserved is the maximum space that uploads leave free for VMs, in bytes.
-	maxReserved = 1 << 30
 )
 
 // Upload is an upload in progress. It ends with Commit or Abort.
@@ -115,17 +113,13 @@ func (u *Upload) replaces() (*os.File, error) {
 	return hold(u.dir, u.name)
 }
 
-// checkFreeSpace rejects an upload that would fill the file system. It reserves a twentieth, and at most 1
-// GiB, for VMs, which pause when the space runs out.
+// checkFreeSpace rejects an upload that would reach into the margin of its file system. The media of a volume are in its root.
 func checkFreeSpace(dir *os.File, size int64) error {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(int(dir.Fd()), &st); err != nil {
 		return fmt.Errorf("read the free space in %s: %w", dir.Name(), err)
 	}
-	free, kept := int64(st.Bavail)*st.Bsize, min(maxReserved, int64(st.Blocks)*st.Bsize/20)
-	if free-kept < size { // the media of a volume are in its root
-		free = max(free, trash.AvailableBeside(dir.Name()))
-	}
+	free, kept := int64(st.Bavail)*st.Bsize, trash.Bin{Volume: filepath.Dir(dir.Name())}.Margin(int64(st.Blocks)*st.Bsize)
 	if free-kept >= size {
 		return nil
 	}

@@ -112,7 +112,7 @@ func TestRestoreOfAnAnnexedDisk(t *testing.T) {
 	}}
 	for name, volume := range map[string]string{"a": "other", "b": "volume"} {
 		p.Folder, p.Keeps = filepath.Join(storage, "volume", name), func(string) bool { return volume == "other" }
-		if _, err := p.Make(); err != nil {
+		if _, err := p.Make(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		wantData(t, storage, p.Folder, volume, disk)
@@ -121,7 +121,7 @@ func TestRestoreOfAnAnnexedDisk(t *testing.T) {
 	p.Replace = true
 	p.Keeps = func(string) bool { return true }
 	fault = errors.New("the target is gone")
-	if _, err := p.Make(); !errors.Is(err, fault) {
+	if _, err := p.Make(t.Context()); !errors.Is(err, fault) {
 		t.Errorf("Make = %v, want %v", err, fault)
 	}
 	wantEntries(t, filepath.Join(storage, "other"), 2) // the annexes of web and a

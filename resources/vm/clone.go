@@ -40,6 +40,8 @@ type Clone struct {
 	// Frozen means that Flatten writes the disks and the TPM of a checkpoint, so that the source VM may keep
 	// running.
 	Frozen bool
+	// Disconnect pulls the cables of the clone's NICs.
+	Disconnect bool
 	// Tags replaces the source's tags, unless it is nil.
 	Tags []string
 	// CheckFiles is Host.CheckFiles. If it is nil, the clone may name every file that the source's settings name.
@@ -131,6 +133,9 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 		return old, nil, err
 	}
 	setField(doc.Content[0], "template", "")
+	if c.Disconnect {
+		disconnectCards(doc.Content[0])
+	}
 	if c.Tags != nil {
 		var key, list yaml.Node
 		key.SetString("tags")
@@ -153,6 +158,16 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	}
 	text, err = yaml.Marshal(doc)
 	return old, text, err
+}
+
+func disconnectCards(fields *yaml.Node) {
+	for i := 0; i+1 < len(fields.Content); i += 2 {
+		if list := fields.Content[i+1]; fields.Content[i].Value == "networks" {
+			for _, card := range cmp.Or(list.Alias, list).Content {
+				setField(cmp.Or(card.Alias, card), "disconnected", "true")
+			}
+		}
+	}
 }
 
 // fill copies everything to the clone's directory, durably.

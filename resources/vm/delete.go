@@ -7,7 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"quorate/host/files/durable"
 )
@@ -61,15 +64,26 @@ func (p Place) DisksElsewhere() []string {
 
 // Bases returns the images on which the VM's disks are based, as far as they can be read.
 func (p Place) Bases() []string {
-	var out []string
+	bases, _ := p.ReadBases()
+	return bases
+}
+
+// ReadBases is Bases, and also reports a failure of the storage. A disk that is missing or invalid is no such failure.
+func (p Place) ReadBases() (bases []string, failure error) {
 	for _, d := range p.Disks {
-		below, _ := layers(allowedFiles{}, p.Folder, d)
+		below, err := layers(allowedFiles{}, p.Folder, d)
 		for _, l := range below {
-			out = append(out, filepath.Clean(l.path))
+			bases = append(bases, filepath.Clean(l.path))
+		}
+		if errno, _ := errors.AsType[unix.Errno](err); slices.Contains(storageFailures, errno) {
+			failure = err
 		}
 	}
-	return out
+	return bases, failure
 }
+
+// storageFailures are the errors of a read from a volume without a path, from a mount of FUSE without its daemon, and from NFS.
+var storageFailures = []unix.Errno{unix.EIO, unix.ENOTCONN, unix.ESTALE, unix.ETIMEDOUT}
 
 // Delete removes the directory of a stopped VM with all its contents. It first renames the directory, so that
 // a crash leaves the VM either intact or gone; the next Create or Delete on that volume removes any remains.

@@ -172,14 +172,15 @@ func (h *Home) checkFreeSpace() error {
 	return checkSpaceBeside(h.to, h.settings.Name, need)
 }
 
-// checkSpaceBeside checks that the volume whose root has dir has enough free space, as far as that is known.
+// checkSpaceBeside checks that the volume whose root has dir has enough space for a copy, as far as that is known.
 func checkSpaceBeside(dir, name string, need int64) error {
-	var st unix.Statfs_t
-	if err := unix.Statfs(filepath.Dir(dir), &st); err != nil {
+	free, err := trash.Bin{Volume: filepath.Dir(dir)}.SpaceForCopies()
+	if err != nil {
 		return fmt.Errorf("vm: read the free space on %s: %w", filepath.Dir(dir), err)
 	}
-	if free := max(int64(st.Bavail)*st.Bsize, trash.AvailableBeside(dir)); free < need {
-		return fmt.Errorf("vm: %s has %d bytes free, but %s needs %d: free some space there", filepath.Dir(dir), free, name, need)
+	if free < need {
+		return fmt.Errorf("vm: %s has %d bytes free beside its trash and its margin, but %s needs %d: free some space there",
+			filepath.Dir(dir), free, name, need)
 	}
 	return nil
 }

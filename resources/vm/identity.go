@@ -17,6 +17,9 @@ type Place struct {
 	Folder string
 }
 
+// PathOf returns the absolute path of one of the VM's disks.
+func (p Place) PathOf(d Disk) string { return resolve(p.Folder, d.Path) }
+
 // Shares describes a value that must be unique but that two VMs share: the UUID, a MAC address or a disk. It
 // returns "" if there is none.
 func (p Place) Shares(other Place) string {

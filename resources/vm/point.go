@@ -154,6 +154,9 @@ type FromPoint struct {
 	// bytes.
 	Files map[string][]byte
 	Sizes map[string]int64
+	// Present has the disks of the VM that is replaced for those that were excluded from the restore point, by the same paths. They are
+	// copied, because the replaced VM must stay whole until the new one is complete. Other excluded disks are empty.
+	Present map[string]Disk
 	// Write writes disks to new raw files: paths has a file for each path in the settings.
 	Write func(paths map[string]string) error
 	// Finish, if not nil, is called with the new directory before that gets its name. s and names are as from Settings, which
@@ -200,6 +203,7 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 	names, paths := map[string]string{}, map[string]string{}
 	for i, d := range old.Disks {
 		if size, has := p.Sizes[d.Path]; has || d.NoBackup {
+			size = cmp.Or(size, p.Present[d.Path].Size)
 			file := filepath.Base(d.Path)
 			if d.Format != "raw" {
 				file = strings.TrimSuffix(file, filepath.Ext(file)) + ".raw"
@@ -257,7 +261,7 @@ func (s Settings) checkReplaced(bootPaths map[string]string, disks []Disk) error
 }
 
 // Make creates the VM. It appears complete or not at all, as with Create.
-func (p FromPoint) Make() (Settings, error) {
+func (p FromPoint) Make(ctx context.Context) (Settings, error) {
 	s, text, names, err := p.Settings()
 	if err == nil && p.Check != nil {
 		err = p.Check(s)
@@ -278,7 +282,7 @@ func (p FromPoint) Make() (Settings, error) {
 	}
 	defer end() //nolint:errcheck // nothing was written
 	annexes := newAnnexes{}
-	if err = p.fill(tmp, annexes, s, text, names); err == nil {
+	if err = p.fill(ctx, tmp, annexes, s, text, names); err == nil {
 		err = annexes.publish()
 	}
 	if err == nil {
@@ -312,7 +316,7 @@ func (p FromPoint) Try(use func(Settings, string) error) error {
 	}
 	folder := filepath.Join(tmp, s.Name)
 	if err = os.Mkdir(folder, 0o750); err == nil {
-		err = p.fill(folder, nil, s, text, names)
+		err = p.fill(context.Background(), folder, nil, s, text, names)
 	}
 	if err == nil {
 		err = use(s, folder)
@@ -347,7 +351,9 @@ func (p FromPoint) claim() (unlock func(), err error) {
 }
 
 // fill writes everything to the new directory, durably.
-func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte, names map[string]string) (err error) {
+func (p FromPoint) fill(
+	ctx context.Context, tmp string, annexes newAnnexes, s Settings, text []byte, names map[string]string,
+) (err error) {
 	paths := map[string]string{}
 	for disk, file := range names {
 		if !filepath.IsAbs(file) {
@@ -357,7 +363,7 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 		}
 		if _, stored := p.Sizes[disk]; !stored {
 			excluded := s.Disks[slices.IndexFunc(s.Disks, func(d Disk) bool { return d.Path == file })]
-			if err := makeDisk(context.Background(), paths[disk], excluded.Size, nil, nil); err != nil {
+			if err := p.makeExcluded(ctx, paths[disk], excluded.Size, p.Present[disk]); err != nil {
 				return err
 			}
 			delete(paths, disk)
@@ -382,6 +388,24 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 		}
 	}
 	return syncTree(tmp)
+}
+
+// makeExcluded creates a disk that the restore point lacks, from the present one if that has a path.
+func (p FromPoint) makeExcluded(ctx context.Context, path string, size int64, present Disk) error {
+	if present.Path == "" {
+		return makeDisk(ctx, path, size, nil, nil)
+	}
+	f, err := beneath.File(resolve(p.Folder, present.Path), os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	src, err := Image{Name: present.Path, File: f, Raw: present.Format == "raw"}.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	return makeDisk(ctx, path, max(size, src.Size()), src, func(int64) {})
 }
 
 // publish gives the new directory its name. A crash right after Discard leaves that name without a directory, and the caller's

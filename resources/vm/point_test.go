@@ -58,7 +58,7 @@ func TestRestoredMachineHasOnlyTheFilesThatItHad(t *testing.T) {
 	root := t.TempDir()
 	was, p := pointOf(t, root)
 	p.Folder, p.Renew = filepath.Join(root, "Веб 2"), true
-	if _, err := p.Make(); err != nil {
+	if _, err := p.Make(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s, err := vm.Load(p.Folder)
@@ -79,7 +79,7 @@ func TestMachineIsReplacedOnlyByAWholeRestore(t *testing.T) {
 	root := t.TempDir()
 	was, p := pointOf(t, root)
 	p.Folder = filepath.Join(root, "web")
-	if _, err := p.Make(); !errors.Is(err, vm.ErrExists) {
+	if _, err := p.Make(t.Context()); !errors.Is(err, vm.ErrExists) {
 		t.Fatalf("Make over an existing VM = %v, want ErrExists", err)
 	}
 	p.Replace = true
@@ -87,19 +87,19 @@ func TestMachineIsReplacedOnlyByAWholeRestore(t *testing.T) {
 	if err := os.WriteFile(notes, nil, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Make(); err == nil || !strings.Contains(err.Error(), "notes.txt") {
+	if _, err := p.Make(t.Context()); err == nil || !strings.Contains(err.Error(), "notes.txt") {
 		t.Fatalf("Make over a foreign file = %v, want an error that names notes.txt", err)
 	}
 	failing := p
 	failing.Write = func(map[string]string) error { return errors.New("the target is gone") }
-	if _, err := failing.Make(); os.Remove(notes) != nil || err == nil {
+	if _, err := failing.Make(t.Context()); os.Remove(notes) != nil || err == nil {
 		t.Fatalf("Make with a failing Write = %v, want an error and notes.txt intact", err)
 	}
 	for _, c := range []struct {
 		restore vm.FromPoint
 		format  string
 	}{{failing, "qcow2"}, {p, "raw"}} {
-		_, made := c.restore.Make()
+		_, made := c.restore.Make(t.Context())
 		s, err := vm.Load(p.Folder)
 		if left, _ := os.ReadDir(root); err != nil || s.Disks[0].Format != c.format || s.UUID != was.UUID || len(left) != 1 {
 			t.Errorf("after Make returned %v, Load = %+v, %v and the volume has %v; want a %s disk, the same UUID and one directory",

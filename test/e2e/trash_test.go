@@ -245,11 +245,12 @@ func trashGivesWay(v smallVolume) {
 	if out := v.ctl("events --after " + since); strings.Contains(out, "full") {
 		v.t.Errorf("the trash has caused a warning about space:\n%s", out)
 	}
-	v.sh("rm more; cd " + v.t.TempDir() + "; yes | head -c 140M > big.raw; clusterctl media add big.raw")
-	v.Eventually("the next poll restores the reserve of free space", func() error {
-		if got := v.trashed(); len(got) > 0 {
-			return fmt.Errorf("the trash has %v beside an upload that needs its space, want nothing", got)
-		}
-		return nil
-	})
+	upload := v.t.TempDir() + "/big.raw"
+	v.sh("rm more; yes | head -c 140M > " + upload)
+	v.refused("media add "+upload, "reserved for VMs and the trash")
+	if got := v.trashed(); !slices.Contains(got, "new") {
+		v.t.Errorf("the trash has %v after a refused upload, want the newest VM to stay", got)
+	}
+	v.ctl("trash empty --yes")
+	v.ctl("media add " + upload)
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
@@ -79,9 +80,15 @@ func (*provisioning) Entries(context.Context, string, string) []provision.Entry 
 
 func (*provisioning) CheckReserved(context.Context, string, string) error { return nil }
 
-func (*provisioning) SharedWithOthers(vm.Place, string) (other, shared string) { return "", "" }
+func (*provisioning) SharedWithOthers(vm.Place, string) (other, shared string, err error) {
+	return "", "", nil
+}
 
-func (*provisioning) Available(_ string, need int64) (int64, error) { return need, nil }
+func (*provisioning) SpaceForCopies(string) (int64, error) { return math.MaxInt64, nil }
+
+func (*provisioning) GuardSpace(ctx context.Context, _ string) (context.Context, func() error) {
+	return ctx, func() error { return nil }
+}
 
 func (*provisioning) Displace(provision.Target) (cleanUp func(context.Context) error, err error) {
 	return func(context.Context) error { return nil }, nil

@@ -139,7 +139,7 @@ func TestEverySettingSurvives(t *testing.T) {
 	}
 	identity := []string{"Name", "UUID", "GenerationID", "Networks.MAC"}
 
-	b.must(b.api.VmClone(ctx, connect.NewRequest(&apipb.VmCloneRequest{Name: "web", NewName: "clone"})))
+	b.must(b.api.VmClone(ctx, connect.NewRequest(&apipb.VmCloneRequest{Name: "web", NewName: "clone", Connected: true})))
 	check("vm clone", "clone", append(identity, "Disks.Serial")...)
 
 	b.must(b.api.BackupRun(ctx, connect.NewRequest(&apipb.BackupRunRequest{Machines: []string{"web"}})))

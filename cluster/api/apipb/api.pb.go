@@ -15379,8 +15379,9 @@ type BackupRestoreRequest struct {
 	Start         *EarlyStart            `protobuf:"bytes,1900,opt,name=start,proto3" json:"start,omitempty"`                                 // unset: the VM stays off
 	Disk          string                 `protobuf:"bytes,1901,opt,name=disk,proto3" json:"disk,omitempty"`                                   // restore only this disk, to the existing VM; with replace, instead of its disk of that name
 	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`                                 // chooses the owner of a new VM, and the node of a start
-	Disconnected  bool                   `protobuf:"varint,2001,opt,name=disconnected,proto3" json:"disconnected,omitempty"`                  // disconnect the NICs; before format 17 of the database they are left out
+	Disconnected  bool                   `protobuf:"varint,2001,opt,name=disconnected,proto3" json:"disconnected,omitempty"`                  // disconnect the NICs, which is the default while the original exists beside the restored VM
 	Network       string                 `protobuf:"bytes,2002,opt,name=network,proto3" json:"network,omitempty"`                             // connect all NICs to this network instead of their own
+	Connected     bool                   `protobuf:"varint,2003,opt,name=connected,proto3" json:"connected,omitempty"`                        // leave the NICs as they were, even beside the original
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15504,6 +15505,13 @@ func (x *BackupRestoreRequest) GetNetwork() string {
 		return x.Network
 	}
 	return ""
+}
+
+func (x *BackupRestoreRequest) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
 }
 
 type BackupAttachRequest struct {
@@ -15970,7 +15978,7 @@ type BackupUpdate struct {
 	Started         bool                   `protobuf:"varint,1900,opt,name=started,proto3" json:"started,omitempty"`                              // the VM was started before its disks were copied
 	EmptyDisks      []string               `protobuf:"bytes,1901,rep,name=empty_disks,json=emptyDisks,proto3" json:"empty_disks,omitempty"`       // disks that were excluded from the backup, and are empty in the restored VM
 	Disk            string                 `protobuf:"bytes,1902,opt,name=disk,proto3" json:"disk,omitempty"`                                     // the VM's name for a single disk that was restored
-	Isolated        bool                   `protobuf:"varint,2000,opt,name=isolated,proto3" json:"isolated,omitempty"`                            // the NICs were left out, or connected to another network
+	Isolated        bool                   `protobuf:"varint,2000,opt,name=isolated,proto3" json:"isolated,omitempty"`                            // the NICs were disconnected, or connected to another network
 	Twin            string                 `protobuf:"bytes,2001,opt,name=twin,proto3" json:"twin,omitempty"`                                     // the original VM, whose name and static addresses the connected copy has; empty: none
 	Overcommit      string                 `protobuf:"bytes,2002,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                         // as the warning in VmStartResponse
 	CodedOvercommit *messagepb.Message     `protobuf:"bytes,5002,opt,name=coded_overcommit,json=codedOvercommit,proto3" json:"coded_overcommit,omitempty"`
@@ -30876,6 +30884,7 @@ type VmCloneRequest struct {
 	Volume        string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`                        // the volume of the new VM; empty: the source's
 	CloudInit     *CloudInit             `protobuf:"bytes,4,opt,name=cloud_init,json=cloudInit,proto3" json:"cloud_init,omitempty"` // merged with the source's cloud-init data, from which host name and address are never copied
 	Checkpoint    string                 `protobuf:"bytes,5,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                // a checkpoint of the source, which may then be running; empty: its current state
+	Connected     bool                   `protobuf:"varint,6,opt,name=connected,proto3" json:"connected,omitempty"`                 // leave the NICs as they are, although the clone has the addresses of its source
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -30945,10 +30954,18 @@ func (x *VmCloneRequest) GetCheckpoint() string {
 	return ""
 }
 
+func (x *VmCloneRequest) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
 type VmCloneResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Folder        string                 `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
 	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	Disconnected  bool                   `protobuf:"varint,3,opt,name=disconnected,proto3" json:"disconnected,omitempty"` // the NICs were disconnected: the source is no template, and there is no cloud-init data
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -30995,6 +31012,13 @@ func (x *VmCloneResponse) GetVolume() string {
 		return x.Volume
 	}
 	return ""
+}
+
+func (x *VmCloneResponse) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
 }
 
 type VmTemplateRequest struct {
@@ -40596,7 +40620,7 @@ func (x *ServerSettings) GetNoProxy() []string {
 type UpsSettings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`                                     // NAME@HOST[:PORT], at a server of Network UPS Tools
-	AfterMs       int64                  `protobuf:"varint,2,opt,name=after_ms,json=afterMs,proto3" json:"after_ms,omitempty"`                     // the time on battery after which the cluster shuts down; 0: only at a low battery
+	AfterMs       int64                  `protobuf:"varint,2,opt,name=after_ms,json=afterMs,proto3" json:"after_ms,omitempty"`                     // the time on battery after which the cluster shuts down; 0: only when the battery runs short
 	ResumeAfterMs int64                  `protobuf:"varint,3,opt,name=resume_after_ms,json=resumeAfterMs,proto3" json:"resume_after_ms,omitempty"` // the time on mains power after which it starts again; 0: two minutes
 	Stop          bool                   `protobuf:"varint,4,opt,name=stop,proto3" json:"stop,omitempty"`                                          // VMs are shut down instead of saved
 	SwitchOff     bool                   `protobuf:"varint,5,opt,name=switch_off,json=switchOff,proto3" json:"switch_off,omitempty"`               // the servers switch off after the shutdown
@@ -45152,7 +45176,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04boot\x18\x03 \x01(\bR\x04boot\x12(\n" +
 	"\fconsole_text\x18\x04 \x01(\tB\x05\xa8\xb6\x18\x80 R\vconsoleText\x12\x17\n" +
 	"\aboot_ms\x18\x05 \x01(\x03R\x06bootMs\x12!\n" +
-	"\x06volume\x18\x06 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"\xf1\x03\n" +
+	"\x06volume\x18\x06 \x01(\tB\t\x80\xb5\x18\x05\xa8\xb6\x18\x80\bR\x06volume\"\x90\x04\n" +
 	"\x14BackupRestoreRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x1c\n" +
 	"\x03key\x18\x02 \x01(\tB\n" +
@@ -45168,7 +45192,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04disk\x18\xed\x0e \x01(\tB\x05\xa8\xb6\x18\x80 R\x04disk\x121\n" +
 	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\x12#\n" +
 	"\fdisconnected\x18\xd1\x0f \x01(\bR\fdisconnected\x12 \n" +
-	"\anetwork\x18\xd2\x0f \x01(\tB\x05\xa8\xb6\x18\x80\bR\anetwork\"\xde\x01\n" +
+	"\anetwork\x18\xd2\x0f \x01(\tB\x05\xa8\xb6\x18\x80\bR\anetwork\x12\x1d\n" +
+	"\tconnected\x18\xd3\x0f \x01(\bR\tconnected\"\xde\x01\n" +
 	"\x13BackupAttachRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x1c\n" +
 	"\x03key\x18\x02 \x01(\tB\n" +
@@ -46459,7 +46484,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05stays\x18\x05 \x03(\tR\x05stays\x12\x15\n" +
 	"\x05disks\x18\xfc\f \x03(\tR\x05disks\x12\x15\n" +
 	"\x05trash\x18\xa0\v \x01(\tR\x05trash\x12#\n" +
-	"\rtrash_keep_ms\x18\xa1\v \x01(\x03R\vtrashKeepMs:&ҵ\x18\"folder foreign stays disks? trash?\"\xd9\x01\n" +
+	"\rtrash_keep_ms\x18\xa1\v \x01(\x03R\vtrashKeepMs:&ҵ\x18\"folder foreign stays disks? trash?\"\xf7\x01\n" +
 	"\x0eVmCloneRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12$\n" +
 	"\bnew_name\x18\x02 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\anewName\x12!\n" +
@@ -46468,10 +46493,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"cloud_init\x18\x04 \x01(\v2\x19.quorate.api.v1.CloudInitR\tcloudInit\x12%\n" +
 	"\n" +
 	"checkpoint\x18\x05 \x01(\tB\x05\xa8\xb6\x18\x80\bR\n" +
-	"checkpoint\"A\n" +
+	"checkpoint\x12\x1c\n" +
+	"\tconnected\x18\x06 \x01(\bR\tconnected\"e\n" +
 	"\x0fVmCloneResponse\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x16\n" +
-	"\x06volume\x18\x02 \x01(\tR\x06volume\"F\n" +
+	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\"\n" +
+	"\fdisconnected\x18\x03 \x01(\bR\fdisconnected\"F\n" +
 	"\x11VmTemplateRequest\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\x80\xb5\x18\x03\xa8\xb6\x18\x80\bR\x04name\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\",\n" +

@@ -41,7 +41,11 @@ func (h Handlers) observe(ctx context.Context, m *member.Member, name string, ca
 	for group := range s.state.Groups {
 		s.names[strings.ToLower(group)] = true
 	}
-	for machine, place := range m.Agent.Machines() {
+	machines, err := m.Agent.Identities()
+	if err != nil {
+		return nil, err
+	}
+	for machine, place := range machines {
 		s.identities[strings.ToLower(place.UUID)] = machine
 		for _, card := range place.Networks {
 			s.identities[strings.ToLower(card.MAC)] = machine
@@ -95,7 +99,7 @@ func (s *situation) observeVolumes(ctx context.Context, m *member.Member) {
 			continue
 		}
 		all.Go(func() {
-			free, spaceErr := agent.Awaited(ctx, m.Agent.Bin(name).Available)
+			free, spaceErr := agent.Awaited(ctx, m.Agent.Bin(name).SpaceForCopies)
 			entries, listErr := agent.Awaited(ctx, func() ([]os.DirEntry, error) { return os.ReadDir(m.Agent.Folder(name, "")) })
 			if spaceErr != nil || listErr != nil {
 				return

@@ -68,15 +68,11 @@ func (n *Node) entriesOn(volume, name string) (found []provision.Entry) {
 	return found
 }
 
-// Available implements provision.Node.
-func (n *Node) Available(volume string, need int64) (int64, error) {
-	return n.Agent.Bin(volume).AvailableFor(need)
-}
-
 // Displace implements provision.Node.
 func (n *Node) Displace(old provision.Target) (cleanUp func(context.Context) error, err error) {
-	if path, user := n.UsedByOthers(old.Name, old.Folder); path != "" {
-		return nil, rpcerr.Refused(catalog.UsedPathWouldBeReplaced.Err(user, path, old.Name))
+	refusal := func(user, path string) error { return catalog.UsedPathWouldBeReplaced.Err(user, path, old.Name) }
+	if err := n.CheckNotUsedByOthers(old.Name, old.Folder, refusal); err != nil {
+		return nil, err
 	}
 	place := member.PlaceOf(old.Folder)
 	return func(ctx context.Context) error {
@@ -163,6 +159,6 @@ func BuildFromPoint(ctx context.Context, m *member.Member, p vm.FromPoint, origi
 			return finish(folder, s, names)
 		}
 	}
-	_, err := p.Make()
+	_, err := p.Make(ctx)
 	return err
 }

@@ -71,7 +71,10 @@ func Admit(ctx context.Context, d Demand) error {
 	// The reservations are read before the settings, so that an operation that ends in between is counted at least once.
 	earlier := reservationsBefore(c.m, own.Token)
 	quotas := quotasOf(c.m)
-	vms := measure(ctx, c.m, quotas, d.Machine)
+	vms, err := measure(ctx, c.m, quotas, d.Machine)
+	if err != nil {
+		return err
+	}
 	if err := check(quotas, withReservations(vms, earlier), own); err != nil {
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}

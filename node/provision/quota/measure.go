@@ -2,12 +2,18 @@ package quota
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 	"quorate/node/agent"
 	"quorate/node/member"
+	"quorate/resources"
 	"quorate/resources/vm"
 	"quorate/resources/vm/overlay"
 )
@@ -24,31 +30,40 @@ func SizeOf(s vm.Settings) Size {
 }
 
 // SizeIn returns the size of a VM with the checkpoints in its directory. A guest can fill each layer of its disks completely.
-func SizeIn(ctx context.Context, folder string, s vm.Settings) Size {
-	ctx, cancel := context.WithTimeout(ctx, agent.SettingsRead)
+func SizeIn(ctx context.Context, folder string, s vm.Settings) (Size, error) {
+	ctx, cancel := context.WithTimeout(ctx, agent.ReadTimeout)
 	defer cancel()
-	// A directory that cannot be read counts as one without checkpoints.
-	files, _ := agent.Awaited(ctx, func() (overlay.Usage, error) { return overlay.Measure(folder) })
+	files, err := agent.Awaited(ctx, func() (overlay.Usage, error) { return overlay.Measure(folder) })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Size{}, rpcerr.Refused(catalog.SizeOfVMUnknown.Err(s.Name))
+	}
 	size := SizeOf(s).capped()
 	size.Disk *= int64(1 + len(files.Layers))
 	for _, bytes := range files.States {
 		size.Disk += bytes
 	}
-	return size
+	return size, nil
 }
 
 // measure returns the VMs that have a quota, and the one with the given name. Templates and VMs that are not highly available count.
-func measure(ctx context.Context, m *member.Member, quotas []*pb.Quota, name string) (vms []machine) {
+func measure(ctx context.Context, m *member.Member, quotas []*pb.Quota, name string) (vms []machine, err error) {
+	inventory := m.Agent.Inventory()
+	if err := inventory.CheckVolumes(); err != nil {
+		return nil, err
+	}
 	var limited []string
 	for _, q := range quotas {
 		limited = append(limited, q.Tag)
 	}
 	inGroups := groupSizes(m)
-	for _, p := range m.Agent.PlacesOnVolumes() {
+	for _, p := range inventory.Places {
 		if p.Name != name && !cluster.HasTag(p.Tags, limited) {
 			continue
 		}
-		size := SizeIn(ctx, p.Folder, p.Settings)
+		size, err := SizeIn(ctx, p.Folder, p.Settings)
+		if err != nil {
+			return nil, err
+		}
 		if g, known := inGroups[p.Name]; known && g.volume == filepath.Base(filepath.Dir(p.Folder)) {
 			delete(inGroups, p.Name)
 			if g.holdsSize {
@@ -62,7 +77,7 @@ func measure(ctx context.Context, m *member.Member, quotas []*pb.Quota, name str
 			vms = append(vms, g.machine)
 		}
 	}
-	return vms
+	return vms, nil
 }
 
 // groupSize is what the database knows of a highly available VM.
@@ -98,20 +113,39 @@ type Usage struct {
 }
 
 // List returns the usage of the quotas whose tags pass a filter, sorted by tag.
-func List(ctx context.Context, m *member.Member, shows func(tag string) bool) (all []Usage) {
-	var shown []*pb.Quota
+func List(ctx context.Context, m *member.Member, shows func(tag string) bool) ([]Usage, error) {
+	return usageOf(ctx, m, slices.DeleteFunc(quotasOf(m), func(q *pb.Quota) bool { return !shows(q.Tag) }))
+}
+
+// Set changes a quota, and returns its usage. It changes nothing if the usage cannot be measured.
+func Set(ctx context.Context, m *member.Member, set *pb.Quota) (Usage, error) {
+	usage, err := usageOf(ctx, m, []*pb.Quota{set})
+	if err != nil {
+		return Usage{}, err
+	}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_QuotaSet{QuotaSet: set}}); err != nil {
+		return Usage{}, err
+	}
 	for _, q := range quotasOf(m) {
-		if shows(q.Tag) {
-			shown = append(shown, q)
+		if resources.SameLabel(q.Tag, set.Tag) {
+			usage[0].Quota = q
+			return usage[0], nil
 		}
 	}
-	if len(shown) == 0 {
-		return nil
+	return Usage{}, rpcerr.Refused(catalog.QuotaRemovedMeanwhile.Err(set.Tag))
+}
+
+func usageOf(ctx context.Context, m *member.Member, quotas []*pb.Quota) (all []Usage, err error) {
+	if len(quotas) == 0 {
+		return nil, nil
 	}
-	vms := measure(ctx, m, shown, "")
-	for _, q := range shown {
+	vms, err := measure(ctx, m, quotas, "")
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range quotas {
 		used, count := usedBy(vms, q.Tag)
 		all = append(all, Usage{q, used, count})
 	}
-	return all
+	return all, nil
 }

@@ -82,7 +82,7 @@ func (d *Drain) moveImage(ctx context.Context, path string, pace treecopy.Pace) 
 	if err := d.copyImage(ctx, path, copied, pace); err != nil {
 		return err
 	}
-	for _, p := range d.m.Agent.PlacesOnVolumes() {
+	for _, p := range d.m.Agent.Inventory().Places {
 		if slices.Contains(readOnlyFiles(p.Settings), path) {
 			if err := giveCopy(ctx, d.m, p.Folder, &apipb.VmUseCopyRequest{Name: p.Name, Path: path, Copy: copied}); err != nil {
 				return catalog.WithCause.Err(catalog.VMName.With(p.Name), textOf(err))

@@ -50,8 +50,12 @@ func (d *Drain) surveyVolume(ctx context.Context) ([]*item, error) {
 	if err := errors.Join(d.m.Barrier(ctx), checkUsable(d.m, d.from, d.to)); err != nil {
 		return nil, err
 	}
-	v := &survey{Drain: d, s: d.m.DB.Clone(), places: d.m.Agent.PlacesOnVolumes(), explained: map[string]bool{}}
-	v.users, _ = d.m.Agent.MediaUsers() // an image stays if its users are unknown
+	vms := d.m.Agent.Inventory()
+	if slices.Contains(vms.Silent, d.from) {
+		return nil, vms.CheckVolumes()
+	}
+	v := &survey{Drain: d, s: d.m.DB.Clone(), places: vms.Places, explained: map[string]bool{}}
+	v.users, _ = d.m.Agent.FileUsers("") // an image stays if its users are unknown
 	v.addDirectories()
 	v.addDisks()
 	if err := errors.Join(v.addImages(), v.addTrash()); err != nil {

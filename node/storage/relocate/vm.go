@@ -119,10 +119,8 @@ func (r VM) command(ctx context.Context, m *member.Member) (*pb.StorageMoveStart
 	}
 	folder := m.Agent.Folder(home, r.Name)
 	if r.Disk == "" {
-		if path, user := m.UsedByOthers(r.Name, folder); path != "" {
-			return nil, rpcerr.Refused(catalog.RenameChangesUsedPath.Err(user, path))
-		}
-		return start, nil
+		refusal := func(user, path string) error { return catalog.RenameChangesUsedPath.Err(user, path) }
+		return start, m.CheckNotUsedByOthers(r.Name, folder, refusal)
 	}
 	m.DB.View(func(s *pb.State) { _, err = member.VolumeFor(s, r.To) })
 	if err != nil {
@@ -144,12 +142,12 @@ func (r VM) command(ctx context.Context, m *member.Member) (*pb.StorageMoveStart
 	if start.MovedDisk, err = agent.Awaited(ctx, func() (string, error) { return place.PathOn(r.To, disk) }); err != nil {
 		return nil, rpcerr.Refused(err)
 	}
-	users, _ := m.Agent.MediaUsers()
+	users, incomplete := m.Agent.FileUsers(r.Name)
 	path := absolute(folder, disk.Path)
-	if others := slices.DeleteFunc(users[path], func(user string) bool { return user == r.Name }); len(others) > 0 {
+	if others := users[path]; len(others) > 0 {
 		return nil, rpcerr.Refused(catalog.RenameChangesUsedPath.Err(others[0], path))
 	}
-	return start, nil
+	return start, incomplete
 }
 
 func absolute(folder, path string) string {

@@ -235,7 +235,8 @@ With --start, the VM runs within seconds, and its disks are copied meanwhile. Th
 if the command is interrupted.
 
 With --as, the VM gets a new UUID and new MAC addresses. It still has the host name and the static
-addresses of the original: to run both, add --disconnected, or --network with an isolated network.
+addresses of the original, so its NICs are disconnected if that exists. --network or --connected
+chooses otherwise.
 
 With --replace, an existing VM that is off gets the disks and settings of the restore point; its
 current disks and settings go to the volume's trash when the restore is complete.
@@ -262,9 +263,10 @@ access the target's directory. Without root, use backup attach.`,
 	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
 	kit.AddEarlyStartFlags(cmd, &c.early)
 	c.app.AddPlaceFlag(cmd, &c.req.Place, kit.OwnerOnHelp)
-	f.BoolVar(&c.req.Disconnected, "disconnected", false, "disconnect the NICs, so that a copy can run beside its original")
+	f.BoolVar(&c.req.Disconnected, "disconnected", false, "disconnect the NICs, even if the original is gone")
+	f.BoolVar(&c.req.Connected, "connected", false, "leave the NICs connected, even beside the original")
 	f.StringVar(&c.req.Network, "network", "", "connect all NICs to this `network` instead of their own")
-	cmd.MarkFlagsMutuallyExclusive("disconnected", "network")
+	cmd.MarkFlagsMutuallyExclusive("connected", "disconnected", "network")
 	kit.CompleteFlag(cmd, "network", c.app.CompleteFromStatus(kit.VNetNames))
 	f.BoolVar(&c.files, "files", false, "expose the restore point's disks in a directory instead")
 	f.StringVar(&c.req.Disk, "disk", "", "restore only this `disk`, to a VM that exists")
@@ -282,8 +284,8 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	}
 	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity || c.start || c.req.Disk != "") {
 		return kit.UsageError("--files does not create a VM: leave out --as, --to, --replace, --keep-identity, --disk and --start")
-	} else if c.files && (c.req.Disconnected || c.req.Network != "" || c.req.Place != nil) {
-		return kit.UsageError("--files does not create a VM: leave out --disconnected, --network and --on")
+	} else if c.files && (c.req.Connected || c.req.Disconnected || c.req.Network != "" || c.req.Place != nil) {
+		return kit.UsageError("--files does not create a VM: leave out --connected, --disconnected, --network and --on")
 	} else if c.files {
 		return showDisks(ctx, c.app, cl, &c.point, args[0])
 	}
@@ -314,6 +316,9 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	c.app.Printf("%s is on %s as it was at %s (%s).\n", restoredName(end), kit.Sanitize(end.Volume), c.app.FormatMinute(end.Point.GetAtMs()),
 		pointName(end.Point))
 	c.app.PrintUndo(end.Trash)
+	if end.Isolated && c.req.Network == "" && !c.req.Disconnected {
+		c.app.PrintDisconnectedCopy(end.Name)
+	}
 	if len(end.EmptyDisks) > 0 {
 		c.app.Printf("These disks were left out of the backup, and are empty: %s.\n", kit.Sanitize(kit.CommaList(end.EmptyDisks)))
 	}
@@ -359,7 +364,7 @@ func (c *cmdBackupRestore) warnBeforeStart(ctx context.Context, cl *client.Clien
 func (c *cmdBackupRestore) warnOfTwin(u *apipb.BackupUpdate) {
 	if u.Twin != "" {
 		c.app.Warn("%s has the host name and the static addresses of %s, on the same networks. If both must run, "+
-			"restore with --disconnected, or see `clusterctl vm nic`.", u.Name, u.Twin)
+			"see `clusterctl vm nic`.", u.Name, u.Twin)
 	}
 }
 
@@ -384,7 +389,7 @@ func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error
 	c.app.Printf("%s will be restored to %s (%s). All data written since then will be deleted.\n",
 		restoredName(plan), c.app.FormatMinute(plan.Point.GetAtMs()), pointName(plan.Point))
 	if len(plan.EmptyDisks) > 0 {
-		c.app.Printf("These disks were left out of the backup, and will be empty: %s. To keep them, restore the others with --disk.\n",
+		c.app.Printf("These disks were left out of the backup, and will be empty: %s.\n",
 			kit.Sanitize(kit.CommaList(plan.EmptyDisks)))
 	}
 	if len(plan.DroppedDisks) > 0 {

@@ -28,9 +28,10 @@ UUID and MAC addresses. The source VM must be off, and cannot start until the co
 can be a template (see vm template). With --from-checkpoint it may be running. The new VM has no
 checkpoints.
 
-Everything on the guest's disks is copied, including a static address or SSH host keys. Cloud
-images reconfigure themselves: the clone gets a new cloud-init ISO image with its own host name,
-and with the user data and keys of the source VM unless you give others.`,
+Everything on the guest's disks is copied, including a static address or SSH host keys. So the
+NICs of the clone are disconnected, unless the source is a template or you give --connected. Cloud
+images reconfigure themselves, and stay connected: the clone gets a new cloud-init ISO image with
+its own host name, and with the user data and keys of the source VM unless you give others.`,
 		Example: `  clusterctl vm clone web1 web2
   clusterctl vm clone web1 web1-test --from-checkpoint before-update
   clusterctl vm clone debian13 db1 --address 192.0.2.11/24 --gateway 192.0.2.1`,
@@ -44,6 +45,7 @@ and with the user data and keys of the source VM unless you give others.`,
 	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "shared `volume` for the new VM (default: that of the source VM)")
 	cmd.Flags().StringVar(&c.req.Checkpoint, "from-checkpoint", "", "copy the disks as they were at this `checkpoint`")
 	kit.CompleteFlag(cmd, "from-checkpoint", completeCheckpoints(c.app))
+	cmd.Flags().BoolVar(&c.req.Connected, "connected", false, "leave the NICs connected, although the clone has the addresses of its source")
 	c.cloudInit.add(cmd)
 	kit.CompleteFlag(cmd, "volume", c.app.CompleteFromStatus(kit.VolumeNames))
 	return cmd
@@ -62,6 +64,9 @@ func (c *cmdVMClone) run(ctx context.Context, cl *client.Client, args []string) 
 	}
 	c.app.Printf("%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
 		kit.Sanitize(args[1]), kit.Sanitize(res.Msg.Folder), shell.Quote(args[1]))
+	if res.Msg.Disconnected {
+		c.app.PrintDisconnectedCopy(args[1])
+	}
 	return nil
 }
 

@@ -152,10 +152,11 @@ func prepareRestore(a kit.Request, in kit.Input) (kit.Plan, error) {
 	}
 	early, flags := vmstart.Early(in)
 	disconnected, network := chosenNICs(in)
+	connected := in.Get("as") != "" && in.Get("nics") == nicsAsInBackup
 	request := func() *apipb.BackupRestoreRequest {
 		return &apipb.BackupRestoreRequest{
 			Point: chosenPoint(in), Key: in.Secret("key"), NewName: in.Get("as"), Volume: in.Get("volume"), Start: early, Place: vmstart.Place(in),
-			Disconnected: disconnected, Network: network,
+			Connected: connected, Disconnected: disconnected, Network: network,
 		}
 	}
 	to, err := checkRestore(a, point, request())
@@ -167,13 +168,13 @@ func prepareRestore(a kit.Request, in kit.Input) (kit.Plan, error) {
 		p.Title = a.T("Restore %s as the new VM %s?", point.Machine, to.Name)
 		p.Facts = append(p.Facts, kit.Fact{Name: a.T("What is lost"), Text: a.T("Nothing: %s stays as it is.", point.Machine)},
 			kit.Fact{Name: a.T("NICs"), Text: kit.OptionText(copyNICsField(a).Options, cmp.Or(in.Get("nics"), nicsDisconnected))})
-		if !disconnected && network == "" && kit.GroupNamed(a.Status, point.Machine) != nil {
+		if connected && kit.GroupNamed(a.Status, point.Machine) != nil {
 			p.Warning = a.T("The copy has the host name and the static addresses of %s. If both run, they disturb each other on the network.",
 				point.Machine)
 		}
 	}
 	p.Command = pointCommand("restore", point).With("--as", in.Get("as")).With("--to", in.Get("volume")).With("--network", network).
-		And(vmstart.Flag(vmstart.Place(in))).And(flags).When(disconnected, "--disconnected")
+		And(vmstart.Flag(vmstart.Place(in))).And(flags).When(disconnected, "--disconnected").When(connected, "--connected")
 	p.Facts = append(append(p.Facts, vmstart.Fact(a.Page, in), vmstart.EarlyFact(a.Page, early)), emptyDisksFact(a, to)...)
 	p.Run = func(ctx context.Context, api kit.Service, tell func(i18n.Phrase)) (kit.Outcome, error) {
 		to, err := restore(ctx, api, request(), tell)

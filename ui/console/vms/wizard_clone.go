@@ -41,6 +41,10 @@ var cloneVM = vmForm{
 			},
 			kit.Choose(kit.Field{Name: "from-checkpoint", Label: "Copy from"}, sources...),
 			kit.Choose(kit.Field{Name: "volume", Label: "Volume"}, kit.OrDefault(a.T("that of the VM"), kit.VolumesOf(a)...)...),
+			kit.Tick(kit.Field{
+				Name: "connected", Label: "Connect the NICs although the clone has the addresses of its source",
+				Hint: "Clones of templates and of cloud images are always connected.",
+			}, false),
 		}, protectFields(a.Page, false), cloudInitFields(in)), nil
 	},
 	prepare: func(a kit.Request, in kit.Input, m *vmDetails) (kit.Plan, error) {
@@ -54,11 +58,12 @@ var cloneVM = vmForm{
 func planClone(a kit.Request, in kit.Input, m *vmDetails, name string) (kit.Plan, error) {
 	r := &apipb.VmCloneRequest{Name: m.Name, NewName: name, Volume: in.Get("volume"), Checkpoint: in.Get("from-checkpoint")}
 	seed, seedFlags, err := cloudInitOf(in, len(m.Cards))
-	r.CloudInit = seed
+	r.CloudInit, r.Connected = seed, in.Ticked("connected")
 	p := kit.Plan{
-		Title:   a.T("Clone %s as %s?", m.Name, r.NewName),
-		Facts:   []kit.Fact{{Name: a.T("Copy from"), Text: r.Checkpoint}, {Name: a.T("Volume"), Text: r.Volume}},
-		Command: kit.Clusterctl("vm clone", m.Name, r.NewName).With("--volume", r.Volume).With("--from-checkpoint", r.Checkpoint).And(seedFlags),
+		Title: a.T("Clone %s as %s?", m.Name, r.NewName),
+		Facts: []kit.Fact{{Name: a.T("Copy from"), Text: r.Checkpoint}, {Name: a.T("Volume"), Text: r.Volume}},
+		Command: kit.Clusterctl("vm clone", m.Name, r.NewName).With("--volume", r.Volume).With("--from-checkpoint", r.Checkpoint).
+			When(r.Connected, "--connected").And(seedFlags),
 	}
 	err = cmp.Or(checkNewVMName(a.Status, r.NewName), err,
 		completeCreation(&p, a, in, r.NewName, cmp.Or(r.Volume, volumeOf(a.Status, m)),
