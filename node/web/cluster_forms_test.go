@@ -30,7 +30,7 @@ var protectionForms = []formCase{
 		"schedule", "window=22:00-05:00&zone=Europe/Berlin",
 		"backup schedule --name default --target nas --every 1d --keep 7d,4w,12m --window 22:00-05:00 --time-zone Europe/Berlin --all",
 		`BackupScheduleSet name: "default" target: "nas" all: true every: "1d" keep: "7d,4w,12m" window: "22:00-05:00"
-		time_zone: "Europe/Berlin"`,
+		time_zone: "Europe/Berlin" verify_every: "7d" verify_boot: false`,
 	},
 	{
 		"schedule&schedule=databases", "every=2h", "--machines vWS08-SQL01 --tag shop",

@@ -162,7 +162,8 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 
 func disconnectCards(fields *yaml.Node) {
 	for i := 0; i+1 < len(fields.Content); i += 2 {
-		if list := fields.Content[i+1]; fields.Content[i].Value == "networks" {
+		if fields.Content[i].Value == "networks" {
+			list := fields.Content[i+1]
 			for _, card := range cmp.Or(list.Alias, list).Content {
 				setField(cmp.Or(card.Alias, card), "disconnected", "true")
 			}
