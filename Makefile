@@ -97,8 +97,8 @@ demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM
 	@$(BIN)/demo
 
 .PHONY: quick
-quick: deps ## the tests that need no root, QEMU, browser or real time; RACE=1 under the race detector
-	@$(call gotestsum,pkgname) -short -p=4 $(if $(RACE),-race) $(QUICK)
+quick: deps ## the tests that need no root, QEMU, browser or real time; RACE=1: those with goroutines, under the race detector
+	@$(call gotestsum,pkgname) -short -p=4 $(if $(RACE),-race -timeout=30m $(filter $(CONCURRENT:./%/=quorate/%),$(QUICK)),$(QUICK))
 
 .PHONY: test
 test: test-deps build ## the quick tests, the simulator, the drivers, three nodes in one process, the console, and the main scenarios
