@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
-	"github.com/hanwen/go-fuse/v2/fuse"
 	"go.uber.org/zap"
 
 	"quorate/cluster"
@@ -129,7 +128,7 @@ func TestInventoryOutlastsABusyVolume(t *testing.T) {
 	var wait atomic.Pointer[func()]
 	wait.Store(new(func() { time.Sleep(ReadTimeout / (rounds - 1)) }))
 	mount, err := fs.Mount(volume, &slowFile{root.(*fs.LoopbackNode), &wait}, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true},
+		DirectMountStrict: true,
 	})
 	if err != nil {
 		t.Skip("needs root and /dev/fuse: ", err)
