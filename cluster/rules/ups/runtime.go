@@ -38,11 +38,15 @@ func (n need) isDue(runtime, onBattery time.Duration) bool {
 	return runtime < 2*n.asSet && (onBattery >= flicker || runtime < n.asSet+2*flicker)
 }
 
+// isReported takes a runtime of 0 for unknown, so that a UPS without an estimate does not stop the VMs at each flicker. A battery that is
+// really empty is also reported as low.
+func isReported(runtimeMS *int64) bool { return runtimeMS != nil && *runtimeMS > 0 }
+
 // CheckRuntime adds an alarm to a check if even the full battery would not outlast a shutdown. The pointers are nil if the UPS does not
 // report the values.
 func CheckRuntime(s *pb.State, check *pb.UpsCheck, chargePercent *int32, runtimeMS *int64) {
 	isFull := chargePercent == nil || *chargePercent >= fullCharge
-	if check.State == Mains && isFull && runtimeMS != nil && *runtimeMS < needOf(s).asSet.Milliseconds() {
+	if check.State == Mains && isFull && isReported(runtimeMS) && *runtimeMS < needOf(s).asSet.Milliseconds() {
 		check.Alarms = append(check.Alarms, tooShort)
 	}
 }

@@ -47,6 +47,13 @@ func TestShutdownBeginsWhileTheBatteryOutlastsIt(t *testing.T) {
 	}
 }
 
+func TestRuntimeOfZeroStopsNoVM(t *testing.T) {
+	var w Watch
+	if d := w.Step(withLargeVM(), 1, Interpret(nas, []string{"OB"}), new(int64(0)), time.Unix(0, 0)); d.Command != nil {
+		t.Errorf("the decision for a battery that is not low and has no estimate = %v, want none", d.Command)
+	}
+}
+
 func TestServersSwitchOffAlthoughNothingIsLeftToSave(t *testing.T) {
 	s := withLargeVM()
 	s.Ups.SwitchOff = true

@@ -83,7 +83,7 @@ func (w *Watch) runtimeAt(now time.Time) (left time.Duration, isKnown bool) {
 
 func (w *Watch) noteState(state string, runtimeMS *int64, now time.Time) {
 	w.runtime = nil
-	if runtimeMS != nil {
+	if isReported(runtimeMS) {
 		w.runtime = new(time.Duration(*runtimeMS) * time.Millisecond)
 	}
 	w.state = state
