@@ -56,9 +56,11 @@ func (r reading) originalOf(restored string) (name string) {
 }
 
 // existsElsewhere reports whether the VM with a UUID is in another directory than the given one, as after a rename. A VM that is
-// replaced by its own restore point does not.
+// replaced by its own restore point does not. It may be on a volume that does not respond.
 func (r reading) existsElsewhere(uuid, folder string) (exists bool) {
-	for _, p := range r.m.Agent.Inventory().Places {
+	all := r.m.Agent.Inventory()
+	exists = len(all.Silent) > 0
+	for _, p := range all.Places {
 		if strings.EqualFold(p.UUID, uuid) && p.Folder == folder {
 			return false
 		}
