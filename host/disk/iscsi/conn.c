@@ -43,12 +43,11 @@ enum { DATA_IN = 1, DATA_OUT = 2 };
 // The least sense data with a sense key, in descriptor format, and its two bytes of length (SPC-4 4.5.2).
 enum { SHORTEST_SENSE = 2 + 8 };
 
-static void lose(struct q_conn *c, const char *why)
+static void lose_with(struct q_conn *c, const char *why, const char *e)
 {
 	if (c->state == Q_LOST)
 		return;
 	c->state = Q_LOST;
-	const char *e = c->i ? iscsi_get_error(c->i) : NULL;
 	if (e && *e)
 		snprintf(c->error, sizeof c->error, "%s: %s", why, e);
 	else
@@ -56,6 +55,12 @@ static void lose(struct q_conn *c, const char *why)
 	for (char *p = c->error; *p; p++)
 		if ((unsigned char)*p < 0x20 || (unsigned char)*p > 0x7e)
 			*p = ' ';
+}
+
+// lose adds libiscsi's last error, so it is for a call that has just failed: libiscsi keeps that text after later successes.
+static void lose(struct q_conn *c, const char *why)
+{
+	lose_with(c, why, c->i ? iscsi_get_error(c->i) : NULL);
 }
 
 static struct q_req *find_by_tag(struct q_conn *c, uint32_t tag)
@@ -509,7 +514,7 @@ static void pinged(struct iscsi_context *i, int status, void *data, void *priv)
 int q_ping(struct q_conn *c)
 {
 	if (iscsi_get_nops_in_flight(c->i) >= MAX_PINGS)
-		lose(c, "the target answers no NOP-OUT");
+		lose_with(c, "the target answers no NOP-OUT", NULL);
 	else if (iscsi_nop_out_async(c->i, pinged, NULL, 0, c) != 0)
 		lose(c, "NOP-OUT");
 	return q_send(c);
