@@ -37,7 +37,7 @@ type admin struct {
 
 	// These are drawn for each operation.
 	node string
-	vms  []vmInfo
+	vms  vmList
 	vm   vmInfo
 	op   *operation
 }

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,6 +26,15 @@ type vmInfo struct {
 }
 
 func (vm vmInfo) id() string { return vmID(vm.Name) }
+
+// vmList is `vm list` without the VMs that are not highly available, on which most commands do not work.
+type vmList []vmInfo
+
+func (l *vmList) UnmarshalJSON(text []byte) error {
+	err := json.Unmarshal(text, (*[]vmInfo)(l))
+	*l = slices.DeleteFunc(*l, func(vm vmInfo) bool { return vm.State == "not-added" })
+	return err
+}
 
 // vmDetails is a part of `vm show`.
 type vmDetails struct {
@@ -94,7 +104,7 @@ func (r *run) tell(ctx context.Context, args ...string) error {
 	return err
 }
 
-func (r *run) listVMs(ctx context.Context) (vms []vmInfo, err error) {
+func (r *run) listVMs(ctx context.Context) (vms vmList, err error) {
 	err = r.ask(ctx, &vms, "vm", "list")
 	return vms, err
 }

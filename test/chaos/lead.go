@@ -78,7 +78,7 @@ func (a *admin) lead() {
 // awaitIdle waits a little until no command is in progress for the VM, and reads its state again.
 func (a *admin) awaitIdle() {
 	_ = rig.Eventually(a.ctx, idleLimit, func() error { // a busy VM is a test too
-		var vms []vmInfo
+		var vms vmList
 		busy := a.isBusy(a.vm.id())
 		a.query(&vms, "vm", "list")
 		if i := slices.IndexFunc(vms, func(vm vmInfo) bool { return vm.id() == a.vm.id() }); i >= 0 {

@@ -167,9 +167,12 @@ func (a *admin) pickPoint() (string, *moment) {
 	return a.pickCapture(ids)
 }
 
+// revertEffects include the settings, which are those of the checkpoint afterwards.
+var revertEffects = []effect{{"desired", anyValue}, {"owner", anyValue}, {"nic:*", anyValue}, {"size:*", anyValue}}
+
 func (a *admin) revert() {
 	if name, m := a.pickCheckpoint(); m != nil {
-		c := &command{disk: m, effects: []effect{{"desired", anyValue}, {"owner", anyValue}}}
+		c := &command{disk: m, effects: revertEffects}
 		a.issue(c, a.maybe(0.3, []string{"checkpoint", "revert", a.vm.Name, name, "--yes"}, "--stay-off")...)
 	}
 }
@@ -406,7 +409,7 @@ func (a *admin) undo() {
 	case "replaced": // if the VM was deleted meanwhile, it returns under the name that it had then
 		c.effects = []effect{{"*", anyValue}}
 	case "reverted":
-		c.effects = []effect{{"desired", anyValue}, {"owner", anyValue}}
+		c.effects = revertEffects
 	default:
 		c.effects, c.disk = []effect{{"disk:*", anyValue}}, nil
 	}

@@ -141,7 +141,11 @@ func (a *actor) handOver() {
 		to = teamNames[1]
 	}
 	a.ledger.hand(to, a.vm.name)
-	a.issue("hand-over", "vm", "set", a.vm.name, "--tag", to)
+	args := []string{"vm", "set", a.vm.name}
+	if a.supports(a.ctx, "vm set", "--remove-tag") { // before that flag, --tag always replaced the tags
+		args = append(args, "--tag=")
+	}
+	a.issue("hand-over", append(args, "--tag", to)...)
 }
 
 // goBack restores an earlier state of a VM, which must stay with its team.

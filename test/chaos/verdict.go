@@ -104,7 +104,7 @@ func (r *run) surviveLoss(ctx context.Context, node string, vms []vmInfo) error 
 	}
 	others := slices.DeleteFunc(r.rig.Members(), func(name string) bool { return name == node })
 	err = rig.Eventually(ctx, settleLimit, func() error {
-		var now []vmInfo
+		var now vmList
 		if err := r.rig.Query(ctx, others[0], &now, "vm", "list"); err != nil {
 			return err
 		}
