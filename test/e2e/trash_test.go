@@ -103,9 +103,9 @@ func TestNothingIsDestroyedUnchecked(t *testing.T) {
 		{"revert of a copy", revertOfCopy},
 		{"copied settings", copiedSettings},
 		{"log of a namesake", logOfNamesake},
-		{"deleted directory", deletedDirectory},
 		{"restore", restoreIsChecked},
 		{"trash gives way", trashGivesWay},
+		{"deleted directory", deletedDirectory}, // last, because it adds a volume
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := smallVolume{s.In(t), t}
@@ -190,20 +190,25 @@ func logOfNamesake(v smallVolume) {
 	}
 }
 
-// deletedDirectory also follows "Deleted files" in docs/howto/recovery.md.
+// deletedDirectory also follows "Deleted files" in docs/howto/recovery.md, on a directory volume: one on a LUN keeps the disk.
 func deletedDirectory(v smallVolume) {
-	v.machine("m")
-	v.ctl("vm start m")
-	v.sh("rm -r m")
+	v.machine("kept")
+	v.ctl("vm start kept")
+	v.sh("if rm kept/disk0.raw; then exit 1; fi")
+
+	const dir = "/ClusterStorage/Volume2/m"
+	v.ctl("csv add --local --path " + v.t.TempDir())
+	v.ctl("vm create m --image /guest.raw --memory 32MiB --volume Volume2 --start")
+	v.sh("rm -r " + dir)
 	v.awaitOutput("events --level error", "m runs with files that were deleted")
 	v.awaitOutput("status", "Do not stop the VM")
-	v.sh(fmt.Sprintf(`mkdir m; fd=$(ls -l /proc/%[1]s/fd | awk '/m\/disk0.raw/ { print $9; exit }')
-cp --sparse=always /proc/%[1]s/fd/$fd m/disk0.raw
-sed -n '/^settings:/,/^[a-z]/s/^    //p' /run/quorate/machines/m/machine.yaml > m/m.yaml`, v.pid("m")))
-	v.awaitOutput("status", "replaced: "+smallRoot+"m/disk0.raw") // the VM still writes to the deleted file
+	v.sh(fmt.Sprintf(`mkdir %[2]s; fd=$(ls -l /proc/%[1]s/fd | awk '/m\/disk0.raw/ { print $9; exit }')
+cp --sparse=always /proc/%[1]s/fd/$fd %[2]s/disk0.raw
+sed -n '/^settings:/,/^[a-z]/s/^    //p' /run/quorate/machines/m/machine.yaml > %[2]s/m.yaml`, v.pid("m"), dir))
+	v.awaitOutput("status", "replaced: "+dir+"/disk0.raw") // the VM still writes to the deleted file
 	v.ctl("vm stop m --hard")
 	v.ctl("vm start m")
-	v.sh("cmp /guest.raw m/disk0.raw")
+	v.sh("cmp /guest.raw " + dir + "/disk0.raw")
 	v.Eventually("the warning clears", func() error {
 		if out, _, _ := v.Ctl("s1", "status"); strings.Contains(out, "deleted") {
 			return errors.New(out)
@@ -216,14 +221,13 @@ func restoreIsChecked(v smallVolume) {
 	v.machine("db")
 	v.sh("clusterctl vm disk add db --size 40MiB; dd if=/dev/urandom of=db/disk1.raw bs=1M count=40 conv=notrunc; clusterctl backup run db")
 	v.sh("clusterctl vm disk add db --size 1MiB; echo later | dd of=db/disk2.raw conv=notrunc")
-	if out, _ := v.Sh("s1", "echo no | clusterctl backup restore db --replace"); !strings.Contains(out, "disk2.raw") {
-		v.t.Errorf("the prompt does not name the disk that was added after the restore point:\n%s", out)
-	}
+	v.sh("echo newer | dd of=db/disk1.raw conv=notrunc")
 	v.sh("fallocate -l $(( $(stat -f -c '%a * %S' .) - 20000000 )) filler")
 	v.refused("backup restore db --replace --yes", "41 MiB of data", "nothing was changed")
 	v.sh("rm filler; while [ $(( $(stat -f -c '%a * %S' .) )) -lt 100000000 ]; do sleep 0.01; done")
 	v.ctl("backup restore db --replace --yes")
-	v.sh("test ! -e db/disk2.raw; clusterctl trash restore db --yes; grep -q later db/disk2.raw")
+	v.sh("grep -q later db/disk2.raw; if grep -q newer db/disk1.raw; then exit 1; fi")
+	v.sh("clusterctl trash restore db --yes; grep -q later db/disk2.raw; grep -q newer db/disk1.raw")
 }
 
 // trashGivesWay deletes VMs to free space, and uses that space immediately.
