@@ -138,13 +138,19 @@ suite-newer-qemu: lab-deps build ## the tests of VMs with the QEMU of Debian 13'
 suite-real-provider: deps ## signing in through Glewlwyd of Debian 13, a provider of OpenID Connect; needs root: 1 minute
 	test/real-provider $(VERBOSE_TEST) ./node/clusterd -run=TestRealProvider
 
-suite-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 8 minutes
+suite-nvme: lab-deps ## fences, holds, reloads, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 12 minutes
 	QUORATE_NVME=1 $(VERBOSE_TEST) -timeout=35m ./test/nvme
+	QUORATE_NVME=1 $(VERBOSE_TEST) -timeout=15m -run='^TestOutagesOverNVMe$$' ./node/noded
+
+suite-scsi: lab-deps ## fences, holds, reloads and lost paths on the kernel's SCSI disks, as with Fibre Channel, in a QEMU VM: 6 minutes
+	QUORATE_GUEST=1 $(VERBOSE_TEST) -timeout=20m -run='^TestGuest$$' ./host/disk/block
+	QUORATE_GUEST=1 $(VERBOSE_TEST) -timeout=30m -run='OverKernelDevices$$' ./node/noded
 
 # The tests that use an iSCSI target, run against LIO, which is stricter than tgt.
-suite-lio: lab-deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a QEMU VM: 8 minutes
+suite-lio: lab-deps ## the gate, fences, holds, reloads, validation, witness and volumes on Linux's own iSCSI target, in a QEMU VM: 8 minutes
 	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m ./host/disk/iscsi ./host/disk/san
-	QUORATE_LIO=1 $(VERBOSE_TEST) -p=1 -timeout=20m -run='^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./node/member/validate ./node/noded ./test/lab
+	QUORATE_LIO=1 QUORATE_SUITE=drivers $(VERBOSE_TEST) -p=1 -timeout=20m -run='^(TestTarget|TestWokenHostOnTgt|TestLIO|TestOutagesOverISCSI)$$' \
+	  ./quorum/witness ./node/member/validate ./node/noded ./test/lab
 
 suite-load: lab-deps build ## ten minutes with every CPU busy: no node may be declared dead
 	$(VERBOSE_TEST) -timeout=20m ./test/scenarios -run=TestSoakLoad -soak-load=10m

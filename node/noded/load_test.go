@@ -52,12 +52,14 @@ func loadOn(t *testing.T, dir string) *load {
 	l := &load{t: t, cmd: exec.Command(self), over: make(chan struct{})}
 	l.cmd.Env = append(os.Environ(), asLoad+"="+dir)
 	l.cmd.Stderr = os.Stderr
+	l.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	l.stop, err = l.cmd.StdinPipe()
 	must(t, err)
 	out, err := l.cmd.StdoutPipe()
 	must(t, err)
 	must(t, l.cmd.Start())
-	t.Cleanup(func() { _ = l.cmd.Process.Kill() }) // the process dies once its requests complete
+	must(t, unix.Setpriority(unix.PRIO_PGRP, l.cmd.Process.Pid, 0)) // like a VM, it runs after noded and the holder
+	t.Cleanup(func() { _ = l.cmd.Process.Kill() })                  // the process dies once its requests complete
 	go func() {
 		defer close(l.over)
 		for d := json.NewDecoder(out); ; {
@@ -138,7 +140,7 @@ func loadMain(dir string) int {
 		case <-ended:
 			on = false
 			l.lines()
-		case <-time.After(2 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond):
 		}
 		var r report
 		for i := range l.done {

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"quorate/test/kit/priority"
 
@@ -34,6 +35,8 @@ const (
 	asHolder = "QUORATE_TEST_HOLDER"
 	// asLoad is the environment variable with the mount that this process exercises.
 	asLoad = "QUORATE_TEST_LOAD"
+	// withRealLUNs makes that noded open LUNs as the product does.
+	withRealLUNs = "QUORATE_TEST_REAL_LUNS"
 )
 
 // TestMain also acts as noded and as its holder, for tests that need separate processes.
@@ -49,7 +52,7 @@ func TestMain(m *testing.M) {
 }
 
 func nodedMain(dir string) int {
-	log, err := zap.NewDevelopment(zap.IncreaseLevel(zap.InfoLevel))
+	log, err := zap.NewDevelopment(zap.IncreaseLevel(zap.InfoLevel), zap.AddStacktrace(zap.ErrorLevel))
 	if err != nil {
 		return 1
 	}
@@ -58,7 +61,9 @@ func nodedMain(dir string) int {
 	o.RunDir = filepath.Join(dir, "run")
 	o.StorageDir = filepath.Join(dir, "storage")
 	o.Listen = "127.0.0.1:0"
-	o.OpenLUN = openKeptLUN
+	if os.Getenv(withRealLUNs) == "" {
+		o.OpenLUN = openKeptLUN
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	if os.Getenv(asHolder) != "" {
@@ -91,6 +96,8 @@ func nodedMain(dir string) int {
 	select {
 	case <-ctx.Done():
 	case <-replace:
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // as in cmd/noded
+		defer cancel()
 		if err = k.HandOver(ctx); err == nil {
 			err = syscall.Exec(os.Args[0], os.Args, os.Environ())
 		}

@@ -1,6 +1,7 @@
 package noded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -64,6 +65,9 @@ func (p *daemon) start() {
 	p.r.t.Helper()
 	p.cmd = exec.Command(p.bin)
 	p.cmd.Env = append(os.Environ(), asNoded+"="+p.dir)
+	if p.r.urls != nil {
+		p.cmd.Env = append(p.cmd.Env, withRealLUNs+"=1")
+	}
 	p.cmd.Stderr = os.Stderr
 	must(p.r.t, p.cmd.Start())
 	p.answers()
@@ -78,6 +82,27 @@ func (p *daemon) kill() {
 	p.r.t.Helper()
 	must(p.r.t, p.cmd.Process.Kill())
 	_ = p.cmd.Wait()
+}
+
+// askToReload replaces noded as an upgrade does. isReplaced reports whether the new one responds, and an error if none does.
+func (p *daemon) askToReload() (isReplaced func() (bool, error)) {
+	p.r.t.Helper()
+	asked := time.Now()
+	p.upgrade()
+	must(p.r.t, p.cmd.Process.Signal(syscall.SIGHUP))
+	return func() (bool, error) {
+		ctx, cancel := context.WithTimeout(background, 5*time.Second)
+		defer cancel()
+		since := time.Since(asked)
+		s, err := p.api.Status(ctx, connect.NewRequest(&keeperpb.StatusRequest{}))
+		return err == nil && s.Msg.UptimeMs < since.Milliseconds(), err
+	}
+}
+
+func (p *daemon) reload() {
+	p.r.t.Helper()
+	isReplaced := p.askToReload()
+	wait.For(p.r.t, "noded is another, and coordinates", func() bool { is, _ := isReplaced(); return is && p.tryCoordinate(1) == nil })
 }
 
 func (p *daemon) end() {
@@ -99,7 +124,8 @@ func (p *daemon) attach(epoch uint64) string {
 	p.r.t.Helper()
 	wait.For(p.r.t, "active", func() bool { return p.fetchStatus().State == string(active) })
 	resp, err := p.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
-		Volume: "Volume1", Lun: p.r.at(), Key: 0x101, Epoch: epoch, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{"127.0.0.1:1"}},
+		Volume: "Volume1", Lun: p.r.from(p.testNode), Key: 0x101, Epoch: epoch,
+		Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{"127.0.0.1:1"}},
 	}))
 	must(p.r.t, err)
 	p.coordinate(epoch)
@@ -177,12 +203,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 		p.coordinate(1)
 	}
 	w.waitForRounds(20)
-	up := p.fetchStatus().UptimeMs
-	p.upgrade()
-	must(t, p.cmd.Process.Signal(syscall.SIGHUP))
-	wait.For(t, "noded is another, and coordinates", func() bool {
-		return p.fetchStatus().UptimeMs < up && p.tryCoordinate(1) == nil
-	})
+	p.reload()
 	w.waitForRounds(20)
 	w.end(kills)
 	p.checkVolume()
@@ -340,15 +361,7 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	path := p.attach(1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("survives"), 0o600))
 	p.killHolder()
-	wait.For(t, "another holder has the mount", func() bool {
-		h, err := holder.Dial(p.run())
-		if err != nil {
-			return false
-		}
-		defer h.Close()
-		names, lease, err := h.List()
-		return err == nil && len(names) == 1 && lease.Until > 0
-	})
+	p.awaitHolder()
 	m := p.machine()
 	p.kill()
 	p.start()
@@ -368,6 +381,20 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(path, "x")); err != nil || string(got) != "survives" {
 		t.Fatalf("ReadFile after noded and the holder were killed = %q, %v, want \"survives\"", got, err)
 	}
+}
+
+// awaitHolder waits until a holder has the mount and the lease.
+func (p *daemon) awaitHolder() {
+	p.r.t.Helper()
+	wait.For(p.r.t, "a holder has the mount", func() bool {
+		h, err := holder.Dial(p.run())
+		if err != nil {
+			return false
+		}
+		defer h.Close()
+		names, lease, err := h.List()
+		return err == nil && len(names) == 1 && lease.Until > 0
+	})
 }
 
 // killHolder kills the process at the other end of the holder's socket.

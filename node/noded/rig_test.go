@@ -106,6 +106,7 @@ type rig struct {
 	adjust   func(*Options) // changes the options of each keeper; may be nil
 	// storageLeases gives each node the slot with its own number.
 	storageLeases bool
+	heartbeatMs   int64 // 0 for the default
 }
 
 type testNode struct {
@@ -244,7 +245,8 @@ func (n *testNode) configure(r *rig, epoch uint64) {
 	}
 	_, err := n.api.Configure(background, connect.NewRequest(&keeperpb.ConfigureRequest{
 		ClusterId: "cluster1", NodeId: n.id, NodeName: fmt.Sprintf("s%d", n.id), NodeEpoch: epoch,
-		LeasePeers: []string{"127.0.0.1:1", r.peer}, LeaseMs: r.leader.lease.Load(), HeartbeatMs: heartbeatMs, LeaseSlot: slot, ClusterTag: 7,
+		LeasePeers: []string{"127.0.0.1:1", r.peer}, LeaseMs: r.leader.lease.Load(), HeartbeatMs: cmp.Or(r.heartbeatMs, heartbeatMs),
+		LeaseSlot: slot, ClusterTag: 7,
 	}))
 	must(r.t, err)
 }

@@ -52,7 +52,8 @@ var releaseSuites = []suite{
 	{name: "lio", arguments: "suite-lio", built: programs, tested: []string{
 		"./host/disk/iscsi", "./host/disk/san", "./quorum/witness", "./node/member/validate", "./node/noded", "./test/lab",
 	}},
-	{name: "nvme", arguments: "suite-nvme", tested: []string{"./test/nvme"}, built: programs},
+	{name: "nvme", arguments: "suite-nvme", tested: []string{"./test/nvme", "./node/noded"}, built: programs},
+	{name: "scsi", arguments: "suite-scsi", tested: []string{"./host/disk/block", "./node/noded"}},
 	{name: "nfs", arguments: "suite-nfs", tested: []string{"./test/nfs"}, built: programs},
 	{name: "smb", arguments: "suite-smb", tested: []string{"./test/smb"}, built: programs},
 	{name: "systemd", arguments: "suite-systemd", tested: []string{"./test/systemd"}, built: programs, directories: packaging},

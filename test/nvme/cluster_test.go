@@ -17,12 +17,13 @@ import (
 
 	"quorate/host/disk"
 	"quorate/node/member/validate"
+	"quorate/test/lab/nvmevm"
 )
 
 // node is a server in namespaces of its own, which sees its own connection to the target.
 type node struct {
 	name, dir, address string
-	path               *path
+	path               *nvmevm.Path
 	first              *exec.Cmd // its process 1
 }
 
@@ -34,16 +35,16 @@ until ip link set $0 up 2>/dev/null; do sleep 0.1; done
 ip link set lo up; ip address add $2/24 dev $0
 noded & clusterd & wait`
 
-func boot(t *testing.T, s *target, number int) *node {
+func boot(t *testing.T, s *nvmevm.Target, number int) *node {
 	name := fmt.Sprint("s", number)
-	n := &node{name: name, dir: "/tmp/" + name, address: fmt.Sprint("192.168.7.", number), path: s.connect(t, number)}
-	n.path.names(t, n.dir+"/by-id")
+	n := &node{name: name, dir: "/tmp/" + name, address: fmt.Sprint("192.168.7.", number), path: s.Connect(t, number)}
+	n.path.Names(t, n.dir+"/by-id")
 	for _, dir := range []string{"run", "var", "volumes"} {
 		must(t, os.Mkdir(filepath.Join(n.dir, dir), 0o755))
 	}
 	log, err := os.Create(n.dir + "/log")
 	must(t, err)
-	n.first = exec.Command("/bin/busybox", "sh", "-c", nodeScript, name, n.dir, n.address, n.path.controller)
+	n.first = exec.Command("/bin/busybox", "sh", "-c", nodeScript, name, n.dir, n.address, n.path.Controller)
 	n.first.Stdout, n.first.Stderr = log, log
 	n.first.SysProcAttr = &unix.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWPID}
 	must(t, n.first.Start())
@@ -87,23 +88,23 @@ func says(t *testing.T, out string, all ...string) {
 
 // cluster checks that two nodes discover their LUNs, fail over on them, and leave a LUN with data untouched.
 func cluster(t *testing.T) {
-	s := newTarget(t)
-	foreign := s.add(t, 600<<20, 0, true) // the smallest
-	s.add(t, 700<<20, 0, true)
-	s.add(t, 1100<<20, 0, true)
-	run(t, "/bin/busybox", "mkswap", foreign)
+	s := nvmevm.NewTarget(t)
+	foreign := s.Add(t, 600<<20, 0, true) // the smallest
+	s.Add(t, 700<<20, 0, true)
+	s.Add(t, 1100<<20, 0, true)
+	nvmevm.Run(t, "/bin/busybox", "mkswap", foreign)
 	for _, dir := range []string{"/etc/quorate", "/dev/disk/by-id", "/ClusterStorage"} {
 		must(t, os.MkdirAll(dir, 0o755))
 	}
-	set(t, "/etc/quorate/enroll.key", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n")
-	set(t, "/etc/quorate/clusterd.yaml", "profile: wan\n") // an emulated server responds slowly
+	must(t, os.WriteFile("/etc/quorate/enroll.key", []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600))
+	must(t, os.WriteFile("/etc/quorate/clusterd.yaml", []byte("profile: wan\n"), 0o600)) // an emulated server responds slowly
 	must(t, netlink.LinkAdd(&netlink.Veth{Name: "s1", PeerName: "s2"}))
 	a, b := boot(t, s, 1), boot(t, s, 2)
 	must(t, opened(t, a.path).Close())
 	for _, n := range []*node{a, b} {
 		until(t, "clusterd is there", func() error { _, err := n.try("node", "enroll"); return err })
 	}
-	name := func(n int) string { return "/dev/disk/by-id/nvme-" + s.id(n) }
+	name := func(n int) string { return "/dev/disk/by-id/nvme-" + s.ID(n) }
 	says(t, a.ctl(t, "san", "list"), name(1), name(2), name(3), "swap space")
 	t.Run("validation", func(t *testing.T) {
 		checkValidation(t, a, []string{"--node", a.address, "--node", b.address}, "Reservations", "Arbitration", "Failover", "Witness", "Volume")

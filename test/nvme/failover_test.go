@@ -78,8 +78,8 @@ func failover(t *testing.T, lost, survivor *node) {
 	network, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", lost.first.Process.Pid))
 	must(t, err)
 	defer network.Close()
-	lost.path.cut.Lock() // a server without power closes no connection
-	defer lost.path.cut.Unlock()
+	lost.path.Cut(true) // a server without power closes no connection
+	defer lost.path.Cut(false)
 	must(t, lost.first.Process.Kill())
 	if host := survivor.awaitAllOn(t).Quorum.Witness.Host; host != survivor.name {
 		t.Errorf("after the failover the witness is on %q, want %s", host, survivor.name)

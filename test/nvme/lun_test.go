@@ -19,20 +19,21 @@ import (
 	"quorate/host/disk/kernel"
 	"quorate/host/disk/open"
 	"quorate/host/disk/san"
+	"quorate/test/lab/nvmevm"
 )
 
 const shared = disk.WriteExclusiveRegistrantsOnly
 
-func opened(t *testing.T, p *path) disk.LUN {
+func opened(t *testing.T, p *nvmevm.Path) disk.LUN {
 	t.Helper()
-	l, err := open.Open(t.Context(), p.device(t, 1), open.Options{})
+	l, err := open.Open(t.Context(), p.Device(t, 1), open.Options{})
 	must(t, err)
 	t.Cleanup(func() { l.Close() })
 	until(t, "what was sent before the machine started is over", func() error { return l.ResetUnit(t.Context()) })
 	return l
 }
 
-func gate(t *testing.T, p *path, key disk.Key) *disk.Guard {
+func gate(t *testing.T, p *nvmevm.Path, key disk.Key) *disk.Guard {
 	t.Helper()
 	g, err := disk.NewGuard(opened(t, p), disk.GuardOptions{Type: shared, Permit: func() error { return nil }, Paths: true})
 	must(t, err)
@@ -59,13 +60,13 @@ func retryOnAttention(do func() error) error {
 func block(b byte) []byte { return bytes.Repeat([]byte{b}, 4096) }
 
 func basics(t *testing.T) {
-	ctx, s := t.Context(), newTarget(t)
-	file := s.add(t, 64<<20, 0, true)
-	a, b := gate(t, s.connect(t, 1), 0xa), gate(t, s.connect(t, 2), 0xb)
+	ctx, s := t.Context(), nvmevm.NewTarget(t)
+	file := s.Add(t, 64<<20, 0, true)
+	a, b := gate(t, s.Connect(t, 1), 0xa), gate(t, s.Connect(t, 2), 0xb)
 	c, err := a.LUN().Capabilities(ctx)
 	must(t, err)
-	t.Logf("Linux %s: %+v, %+v", run(t, "/bin/busybox", "uname", "-r"), a.Info(), c)
-	if i := a.Info(); i.ID != s.id(1) || i.ID != b.Info().ID || i.Size != 64<<20 || !c.Reservations {
+	t.Logf("Linux %s: %+v, %+v", nvmevm.Run(t, "/bin/busybox", "uname", "-r"), a.Info(), c)
+	if i := a.Info(); i.ID != s.ID(1) || i.ID != b.Info().ID || i.Size != 64<<20 || !c.Reservations {
 		t.Fatalf("Info = %+v with capabilities %+v, want namespace 1 on both hosts, of 64 MiB and with reservations", i, c)
 	}
 	want := bytes.Repeat([]byte("quorate"), 3<<20)[:3<<20]
@@ -100,11 +101,11 @@ func basics(t *testing.T) {
 // Preempt and Abort timed out, and performed by another host meanwhile.
 func lateWrites(t *testing.T) {
 	const writers, runs = 32, 12
-	ctx, s := t.Context(), newTarget(t)
-	file := s.add(t, 1<<20, 700, true)
-	a := gate(t, s.connect(t, 1), 0xa)
-	b := gate(t, s.connect(t, 2), 0xb)
-	c := gate(t, s.connect(t, 3), 0xc)
+	ctx, s := t.Context(), nvmevm.NewTarget(t)
+	file := s.Add(t, 1<<20, 700, true)
+	a := gate(t, s.Connect(t, 1), 0xa)
+	b := gate(t, s.Connect(t, 2), 0xb)
+	c := gate(t, s.Connect(t, 3), 0xc)
 	data := func() []byte { d, err := os.ReadFile(file); must(t, err); return d }
 	during := 0
 	for n := range runs {
@@ -153,9 +154,9 @@ func is(so bool) error {
 
 // witnessMoves checks that only the holder of a type 1 reservation can write, regardless of its key.
 func witnessMoves(t *testing.T) {
-	ctx, s := t.Context(), newTarget(t)
-	s.add(t, 1<<20, 0, true)
-	a, b := opened(t, s.connect(t, 1)), opened(t, s.connect(t, 2))
+	ctx, s := t.Context(), nvmevm.NewTarget(t)
+	s.Add(t, 1<<20, 0, true)
+	a, b := opened(t, s.Connect(t, 1)), opened(t, s.Connect(t, 2))
 	must(t, a.Reserve(ctx, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 1}))
 	must(t, a.Reserve(ctx, disk.ReserveOut{Action: disk.ReserveAction, Key: 1, Type: disk.WriteExclusive}))
 	must(t, a.Reserve(ctx, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 2}))
@@ -174,17 +175,17 @@ func witnessMoves(t *testing.T) {
 
 // restarts checks a target restart: the kernel reconnects silently, and the target has lost the keys.
 func restarts(t *testing.T) {
-	ctx, s := t.Context(), newTarget(t)
-	s.add(t, 1<<20, 0, true)
-	p := s.connect(t, 1)
+	ctx, s := t.Context(), nvmevm.NewTarget(t)
+	s.Add(t, 1<<20, 0, true)
+	p := s.Connect(t, 1)
 	a := gate(t, p, 0xa)
 	must(t, a.WriteAt(ctx, block(1), 0))
-	s.restart(t)
+	s.Restart(t)
 	until(t, "the kernel notices", func() error {
-		state, _ := os.ReadFile("/sys/class/nvme/" + p.controller + "/state")
+		state, _ := os.ReadFile("/sys/class/nvme/" + p.Controller + "/state")
 		return is(string(state) != "live\n")
 	})
-	p.live(t)
+	p.Live(t)
 	until(t, "it writes again", func() error { return a.WriteAt(ctx, block(2), 0) })
 	if r, err := a.LUN().Reservations(ctx); err != nil || !r.Has(0xa) || r.Type != shared {
 		t.Errorf("Reservations after the target's restart = %+v, %v, want key 0xa and the shared reservation", r, err)
@@ -192,16 +193,16 @@ func restarts(t *testing.T) {
 }
 
 func refusals(t *testing.T) {
-	s := newTarget(t)
+	s := nvmevm.NewTarget(t)
 	for _, reservations := range []bool{true, false, true, true, true} {
-		s.add(t, 4<<20, 0, reservations)
+		s.Add(t, 4<<20, 0, reservations)
 	}
-	p := s.connect(t, 1)
-	p.names(t, "/dev/disk/by-id")
-	run(t, "/bin/busybox", "mkswap", p.device(t, 3))
-	run(t, "/bin/busybox", "swapon", p.device(t, 3))
-	run(t, "dmsetup", "--noudevsync", "create", "lv", "--table", "0 2048 linear "+p.device(t, 4)+" 0")
-	raw, err := os.OpenFile(p.device(t, 5), os.O_RDWR, 0)
+	p := s.Connect(t, 1)
+	p.Names(t, "/dev/disk/by-id")
+	nvmevm.Run(t, "/bin/busybox", "mkswap", p.Device(t, 3))
+	nvmevm.Run(t, "/bin/busybox", "swapon", p.Device(t, 3))
+	nvmevm.Run(t, "dmsetup", "--noudevsync", "create", "lv", "--table", "0 2048 linear "+p.Device(t, 4)+" 0")
+	raw, err := os.OpenFile(p.Device(t, 5), os.O_RDWR, 0)
 	must(t, err)
 	user := exec.CommandContext(t.Context(), "/bin/busybox", "sleep", "600")
 	user.Stdin = raw
@@ -212,7 +213,7 @@ func refusals(t *testing.T) {
 	list, err := node.List(t.Context())
 	must(t, err)
 	t.Logf("%+v", list)
-	if len(list) != 1 || len(list[0].LUNs) != 1 || list[0].LUNs[0].ID != s.id(1) || list[0].LUNs[0].HostID != hostID(1) ||
+	if len(list) != 1 || len(list[0].LUNs) != 1 || list[0].LUNs[0].ID != s.ID(1) || list[0].LUNs[0].HostID != nvmevm.HostID(1) ||
 		len(list[0].Withheld) != 4 {
 		t.Fatalf("List = %+v, want the first namespace available and 4 withheld", list)
 	}
@@ -220,13 +221,13 @@ func refusals(t *testing.T) {
 		if !strings.Contains(list[0].Withheld[i], says) {
 			t.Errorf("%s, want %q", list[0].Withheld[i], says)
 		}
-		if _, err := node.Device(t.Context(), p.device(t, i+2)); i > 0 && !errors.Is(err, kernel.ErrInUse) {
+		if _, err := node.Device(t.Context(), p.Device(t, i+2)); i > 0 && !errors.Is(err, kernel.ErrInUse) {
 			t.Errorf("Device of namespace %d = %v, want ErrInUse", i+2, err)
 		}
 	}
 	for name, says := range map[string]string{
-		p.device(t, 3): "this server uses it",
-		"/dev/" + run(t, "dmsetup", "info", "-c", "--noheadings", "-o", "blkdevname", "lv"): "name the whole LUN",
+		p.Device(t, 3): "this server uses it",
+		"/dev/" + nvmevm.Run(t, "dmsetup", "info", "-c", "--noheadings", "-o", "blkdevname", "lv"): "name the whole LUN",
 	} {
 		if _, err := open.Open(t.Context(), name, open.Options{}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: %v, want %q", name, err, says)
@@ -237,14 +238,14 @@ func refusals(t *testing.T) {
 // pathIsLost delays a write in the network. The host must continue on its other path with its key, but only
 // once that write can no longer land.
 func pathIsLost(t *testing.T) {
-	ctx, s := t.Context(), newTarget(t)
-	file := s.add(t, 1<<20, 0, true)
-	first := s.connect(t, 1, "keep_alive_tmo=0") // the kernel uses its default instead
-	says(t, run(t, "/bin/busybox", "cat", "/sys/class/nvme/"+first.controller+"/kato"), "5")
+	ctx, s := t.Context(), nvmevm.NewTarget(t)
+	file := s.Add(t, 1<<20, 0, true)
+	first := s.Connect(t, 1, "keep_alive_tmo=0") // the kernel uses its default instead
+	says(t, nvmevm.Run(t, "/bin/busybox", "cat", "/sys/class/nvme/"+first.Controller+"/kato"), "5")
 	g := gate(t, first, 0xa)
-	s.connect(t, 1).live(t)
+	s.Connect(t, 1).Live(t)
 	must(t, g.WriteAt(ctx, block(1), 0))
-	first.cut.Lock()
+	first.Cut(true)
 	began := time.Now()
 	if err := g.WriteAt(ctx, block('o'), 0); !errors.Is(err, disk.ErrPathLost) || !disk.Uncertain(err) || !g.LUN().(disk.Lingerer).Lingers() {
 		t.Fatalf("WriteAt over a cut path = %v, want an uncertain ErrPathLost and a lingering write", err)
@@ -254,13 +255,13 @@ func pathIsLost(t *testing.T) {
 	t.Log(g.WriteAt(ctx, block('y'), 0))
 	until(t, "it writes again", func() error { return g.WriteAt(ctx, block('y'), 0) })
 	t.Logf("writes again after %v", time.Since(began))
-	first.cut.Unlock()
-	first.live(t)
+	first.Cut(false)
+	first.Live(t)
 	if there, _ := os.ReadFile(file); there[0] != 'y' {
 		t.Errorf("first byte of the namespace = %q, want 'y' from the later write", there[0])
 	}
-	s.connect(t, 2).live(t)
-	if _, err := open.Open(ctx, first.device(t, 1), open.Options{}); !strings.Contains(fmt.Sprint(err), "different host IDs") {
+	s.Connect(t, 2).Live(t)
+	if _, err := open.Open(ctx, first.Device(t, 1), open.Options{}); !strings.Contains(fmt.Sprint(err), "different host IDs") {
 		t.Errorf("Open with paths of two hosts = %v, want an error containing \"different host IDs\"", err)
 	}
 }

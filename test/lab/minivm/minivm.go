@@ -172,9 +172,11 @@ func Missing() error {
 // Args returns the QEMU arguments for a VM with this kernel and RAM disk, and its console on standard output.
 // The caller adds devices.
 func (k Kernel) Args(initrd string, memoryMiB int) []string {
+	// With autogroups, a daemon in a session of its own starves beside a test of raised priority (sched(7), "The autogroup feature").
+	const parameters = "console=ttyS0 quiet panic=-1 mitigations=off noautogroup "
 	return []string{
 		"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",
 		"-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", fmt.Sprint(memoryMiB),
-		"-kernel", k.Image, "-initrd", initrd, "-append", strings.TrimSpace("console=ttyS0 quiet panic=-1 mitigations=off " + k.Parameters),
+		"-kernel", k.Image, "-initrd", initrd, "-append", strings.TrimSpace(parameters + k.Parameters),
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"quorate/test/kit/skip"
+	"quorate/test/kit/wire"
 	"quorate/test/lab/minivm"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
@@ -47,6 +48,8 @@ type Options struct {
 	Modules, Programs []string
 	MemoryMiB         int
 	Limit             time.Duration
+	// RecentKernel is that of Debian 13's backports, instead of Debian 12's.
+	RecentKernel bool
 }
 
 // Inside skips the test unless it runs in the VM.
@@ -105,7 +108,7 @@ func Run(t *testing.T, o Options) {
 }
 
 // listen logs the VM's output and executes its requests until it powers off.
-func listen(t *testing.T, out io.Reader, wires []*wire, pass string) (passed bool) {
+func listen(t *testing.T, out io.Reader, wires []*wire.Wire, pass string) (passed bool) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		line := strings.TrimSpace(lines.Text())
@@ -121,19 +124,23 @@ func listen(t *testing.T, out io.Reader, wires []*wire, pass string) (passed boo
 				t.Errorf("invalid request %q from the VM (parse error: %v)", ask, err)
 				continue
 			}
-			wires[path].cut(cut)
+			wires[path].Cut(cut)
 		}
 	}
 	return passed
 }
 
-func (o Options) machine(ctx context.Context, t *testing.T) (*exec.Cmd, []*wire, error) {
+func (o Options) machine(ctx context.Context, t *testing.T) (*exec.Cmd, []*wire.Wire, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return nil, nil, err
 	}
 	cache = filepath.Join(cache, "quorate")
-	kernel, err := minivm.Fetch(ctx, cache)
+	fetch := minivm.Fetch
+	if o.RecentKernel {
+		fetch = minivm.FetchRecent
+	}
+	kernel, err := fetch(ctx, cache)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -147,19 +154,15 @@ func (o Options) machine(ctx context.Context, t *testing.T) (*exec.Cmd, []*wire,
 	}
 	_, portal := tgttest.Start(t, tgt.Options{IQN: iqn, LUNs: []tgt.LUN{{Number: 1, Name: "B", Size: o.Size, ID: "b1", Serial: "B0001"}}})
 	args := append(kernel.Args(initrd, o.MemoryMiB), "-device", "virtio-scsi-pci,id=s")
-	var wires []*wire
+	var wires []*wire.Wire
 	for n := range o.Paths {
-		w, err := newWire(portal)
-		if err != nil {
-			return nil, nil, err
-		}
-		t.Cleanup(w.close)
+		w := wire.To(t, portal)
 		wires = append(wires, w)
 		args = append(args,
 			"-drive",
 			fmt.Sprintf(
 				"if=none,format=raw,cache=none,id=d%d,file.driver=iscsi,file.transport=tcp,file.portal=%s,"+
-					"file.target=%s,file.lun=1,file.initiator-name=iqn.2026-11.test.quorate:%d", n, w.l.Addr(), iqn, n),
+					"file.target=%s,file.lun=1,file.initiator-name=iqn.2026-11.test.quorate:%d", n, w.Addr(), iqn, n),
 			"-device", fmt.Sprintf("scsi-block,bus=s.0,scsi-id=%d,share-rw=on,drive=d%d", n, n))
 	}
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", args...)

@@ -1,4 +1,7 @@
-package nvme
+// Package nvmevm runs a test in a QEMU VM that is both Linux's target for NVMe over TCP and its hosts, connected over the loopback.
+//
+// Caveats: the kernel is downloaded once from the Debian 13 backports. There is no udev, so a test creates the names in /dev/disk/by-id.
+package nvmevm
 
 import (
 	"context"
@@ -11,7 +14,6 @@ import (
 	"time"
 
 	"quorate/test/kit/skip"
-	"quorate/test/kit/wait"
 	"quorate/test/lab/minivm"
 )
 
@@ -22,34 +24,17 @@ const (
 	bootLimit  = 10 * time.Minute
 )
 
-// TestHosts tests several hosts that share one NVMe namespace.
-func TestHosts(t *testing.T) {
-	if !inside(t, "nvme_core.multipath=N") {
-		return
-	}
-	t.Run("reads, writes and reservations", basics)
-	t.Run("no write lands after a fence", lateWrites)
-	t.Run("the witness changes hands", witnessMoves)
-	t.Run("a target that restarts", restarts)
-	t.Run("what is refused", refusals)
-}
+// Mode says what the kernel makes of two connections to one namespace. It is a parameter of the kernel.
+type Mode string
 
-// TestPaths tests one host with two paths.
-func TestPaths(t *testing.T) {
-	if inside(t, "nvme_core.multipath=Y") {
-		pathIsLost(t)
-	}
-}
+// With Hosts each connection has its own device. With Paths they are the paths of one device.
+const (
+	Hosts Mode = "nvme_core.multipath=N"
+	Paths Mode = "nvme_core.multipath=Y"
+)
 
-// TestCluster runs the product's programs on two nodes.
-func TestCluster(t *testing.T) {
-	if inside(t, "nvme_core.multipath=N", "clusterd", "noded", "clusterctl") {
-		cluster(t)
-	}
-}
-
-// inside reports whether the test runs in the VM. If not, it boots a VM that runs it.
-func inside(t *testing.T, parameters string, programs ...string) bool {
+// Inside reports whether the test runs in the VM. If not, it boots a VM that runs it, with the named programs of the product.
+func Inside(t *testing.T, mode Mode, programs ...string) bool {
 	if os.Getenv(insideEnv) != "" {
 		return true
 	}
@@ -63,7 +48,7 @@ func inside(t *testing.T, parameters string, programs ...string) bool {
 	must(t, err)
 	kernel, err := minivm.FetchRecent(ctx, filepath.Join(cache, "quorate"))
 	must(t, err)
-	kernel.Parameters = parameters + " loglevel=3" // the target logs each write that it refuses
+	kernel.Parameters = string(mode) + " loglevel=3" // the target logs each write that it refuses
 	var m minivm.Files
 	dmsetup, err := exec.LookPath("dmsetup")
 	must(t, err)
@@ -80,21 +65,4 @@ func inside(t *testing.T, parameters string, programs ...string) bool {
 			insideEnv + "=1 /bin/nvme.test -test.v -test.run '^" + t.Name() + "$/" + chosen + "' -test.timeout 9m; echo " + minivm.Ended + " $?",
 	})
 	return false
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// until waits until try succeeds, and reports how long that took.
-func until(t *testing.T, what string, try func() error) time.Duration {
-	t.Helper()
-	began := time.Now()
-	if err := wait.Poll(context.Background(), 2*time.Minute, try); err != nil {
-		t.Fatalf("wait for %s: %v", what, err)
-	}
-	return time.Since(began).Round(time.Millisecond)
 }

@@ -1,15 +1,17 @@
-package scsivm
+// Package wire relays TCP connections over a link that a test can cut.
+package wire
 
 import (
 	"errors"
 	"io"
 	"net"
 	"sync"
+	"testing"
 )
 
-// wire relays connections to a target and can be cut. Data in transit is then held, and delivered when the
-// wire is restored, even if the sender has given up.
-type wire struct {
+// Wire relays connections to a server. While it is cut, data in transit is held. It is delivered when the wire is restored, even if the
+// sender has given up.
+type Wire struct {
 	l      net.Listener
 	target string
 
@@ -18,30 +20,35 @@ type wire struct {
 	isCut bool // guarded by mu
 }
 
-func newWire(target string) (*wire, error) {
+// To lays a wire from a free port of the loopback address to target, until the test ends.
+func To(t testing.TB, target string) *Wire {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
-	w := &wire{l: l, target: target}
+	w := &Wire{l: l, target: target}
 	w.cond = sync.NewCond(&w.mu)
+	t.Cleanup(func() {
+		_ = l.Close()
+		w.Cut(false)
+	})
 	go w.serve()
-	return w, nil
+	return w
 }
 
-func (w *wire) cut(cut bool) {
+// Addr returns the address that clients connect to.
+func (w *Wire) Addr() *net.TCPAddr { return w.l.Addr().(*net.TCPAddr) }
+
+// Cut cuts or restores the wire.
+func (w *Wire) Cut(cut bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.isCut = cut
 	w.cond.Broadcast()
 }
 
-func (w *wire) close() {
-	_ = w.l.Close()
-	w.cut(false)
-}
-
-func (w *wire) serve() {
+func (w *Wire) serve() {
 	for {
 		near, err := w.l.Accept()
 		if errors.Is(err, net.ErrClosed) {
@@ -64,7 +71,7 @@ func (w *wire) serve() {
 }
 
 // pass blocks while the wire is cut.
-func (w *wire) pass() {
+func (w *Wire) pass() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.isCut {
@@ -72,7 +79,7 @@ func (w *wire) pass() {
 	}
 }
 
-func (w *wire) carry(to, from net.Conn) {
+func (w *Wire) carry(to, from net.Conn) {
 	defer func() { _ = to.Close() }()
 	b := make([]byte, 64<<10)
 	for {
