@@ -154,7 +154,7 @@ func TestPartitionsAndWhatIsOnThem(t *testing.T) {
 			break
 		}
 		found, _, err := d.Find(t.Context(), "", "* 7.DAT", 100, time.Minute)
-		if err != nil || len(found) != 5 || !strings.HasSuffix(found[0].Path, " 7.dat") {
+		if err != nil || len(found) != 5 || !strings.HasSuffix(found[0].Path, " 7.dat") || !strings.HasSuffix(found[4].Path, " 7.dat") {
 			t.Errorf("%s: Find = %+v, %v, want two files, and the three drives that it cannot search", label, found, err)
 		}
 		if _, err := d.Stat(t.Context(), "d-2/Users"); fmt.Sprint(err) != "d-2: BitLocker" {

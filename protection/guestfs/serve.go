@@ -181,11 +181,11 @@ func namePattern(text string) *regexp.Regexp {
 
 // enter returns the entries of a folder on a walk.
 func (s *server) enter(folder file, depth int) ([]item, error) {
-	if depth > maxDepth || folder.id != 0 && s.seen[folder.id] {
-		return nil, &ObstacleError{folder.Path, damaged}
-	}
 	if folder.System != "" { // IDs are those of one drive
 		clear(s.seen)
+	}
+	if depth > maxDepth || folder.id != 0 && s.seen[folder.id] {
+		return nil, &ObstacleError{folder.Path, damaged}
 	}
 	s.seen[folder.id] = true
 	return folder.items()
