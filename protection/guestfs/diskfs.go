@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/diskfs/go-diskfs/backend"
 	"github.com/diskfs/go-diskfs/filesystem"
@@ -41,8 +42,10 @@ func fileOf(system filesystem.FileSystem, name string, e fs.DirEntry) (f file, e
 	if err != nil {
 		return f, err
 	}
+	// On FAT, the library replaces the characters of DOS's code pages and surrogate pairs, so that different names become equal.
+	isGarbled := system.Type() != filesystem.TypeExt4 && strings.ContainsRune(name, utf8.RuneError)
 	switch {
-	case !fs.ValidPath(name) || strings.Contains(name, `\`) || strings.Contains(e.Name(), "/"): // the library would open another file
+	case !fs.ValidPath(name) || strings.Contains(name, `\`) || strings.Contains(e.Name(), "/") || isGarbled: // it would open another file
 		f = file{IsFolder: e.IsDir(), Obstacle: "unusable name"}
 	case e.IsDir():
 		f = folderOf(system, name)

@@ -166,6 +166,23 @@ func TestPartitionsAndWhatIsOnThem(t *testing.T) {
 	}
 }
 
+// TestFATFileDoesNotGetTheContentOfAnother has names that are stored only in a code page of DOS.
+func TestFATFileDoesNotGetTheContentOfAnother(t *testing.T) {
+	dir := t.TempDir()
+	shell(t, dir, "mkdir tree; echo one >tree/ä.txt; echo two >tree/ö.txt; mkfs.fat -C drive 2000; mcopy -i drive tree/* ::")
+	var content bytes.Buffer
+	leftOut := 0
+	must(t, diskAt(t, dir+"/drive").Read(t.Context(), "d", func(e Entry) (io.Writer, error) {
+		if e.Obstacle != "" {
+			leftOut++
+		}
+		return &content, nil
+	}))
+	if got := content.String(); got != "one\ntwo\n" && (got != "" || leftOut != 2) {
+		t.Errorf("the files have %q and %d are left out, want the content of each, or both left out", got, leftOut)
+	}
+}
+
 // TestJournalIsReplayedAsByE2fsck logs three transactions, and a fourth without a commit.
 func TestJournalIsReplayedAsByE2fsck(t *testing.T) {
 	for features, open := range map[string]string{"64bit,metadata_csum": "jo -c", "^64bit,^metadata_csum,uninit_bg": "jo"} {
