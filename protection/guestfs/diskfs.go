@@ -91,6 +91,7 @@ const (
 )
 
 func openExt4(drive *io.SectionReader) (file, error) {
+	const smallInode = 128
 	super := bytesAt(drive, 1024, 1024)
 	features, blockSize, blocks := le.Uint32(super[0x60:]), int64(1024)<<min(le.Uint32(super[0x18:]), 6), int64(le.Uint32(super[4:]))
 	if features&is64Bit != 0 {
@@ -101,6 +102,8 @@ func openExt4(drive *io.SectionReader) (file, error) {
 		return file{Obstacle: "ext2 or ext3"}, nil
 	case features&^readableFeatures != 0 || le.Uint32(super[0x64:])&bigalloc != 0:
 		return file{Obstacle: "ext4 with meta_bg, inline_data, encrypt or bigalloc"}, nil
+	case le.Uint16(super[0x58:]) == smallInode: // go-diskfs reads none; mke2fs chose them below 512 MiB until 1.46.4
+		return file{Obstacle: "ext4 with inodes of 128 bytes"}, nil
 	case blocks > drive.Size()/blockSize: // as on the first disk of a RAID 0
 		return file{}, errFormat
 	case features&needsRecovery != 0:

@@ -183,6 +183,14 @@ func TestFATFileDoesNotGetTheContentOfAnother(t *testing.T) {
 	}
 }
 
+func TestExt4WithSmallInodesIsNotCalledDamaged(t *testing.T) {
+	dir := t.TempDir()
+	shell(t, dir, "mkfs.ext4 -qI 128 drive 8M")
+	if _, _, err := diskAt(t, dir+"/drive").List(t.Context(), "d", 0, 10); fmt.Sprint(err) != "d: ext4 with inodes of 128 bytes" {
+		t.Errorf("List = %v, want the size of the inodes as the obstacle", err)
+	}
+}
+
 // TestJournalIsReplayedAsByE2fsck logs three transactions, and a fourth without a commit.
 func TestJournalIsReplayedAsByE2fsck(t *testing.T) {
 	for features, open := range map[string]string{"64bit,metadata_csum": "jo -c", "^64bit,^metadata_csum,uninit_bg": "jo"} {
