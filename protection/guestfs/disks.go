@@ -23,7 +23,7 @@ type Disk struct {
 // Disks are all that a guest has. An error of their Content ends a request, so that no parser can overlook it.
 type Disks []Disk
 
-// stallLimit is how long the process may take for its next entry or data.
+// stallLimit is how long the process may take for its next entry or data. A search has its own deadline, so a block counts too.
 const stallLimit = time.Minute
 
 // ErrStalled means that the file system loops, or that its disk does not respond.
@@ -130,10 +130,9 @@ func (d Disks) ask(ctx context.Context, r request, entry func(Entry) error, data
 		case ctx.Err() != nil:
 			return false, context.Cause(ctx)
 		case err == nil && kind == frameBlock && json.Unmarshal(content, &block) == nil && d.has(block):
-			if err := d.send(ctx, in, block); err != nil {
-				return false, err
+			if err = d.send(ctx, in, block); err == nil && r.Operation != opFind { // a search may read for long without a match
+				continue
 			}
-			continue
 		case err == nil && kind == frameEntry && json.Unmarshal(content, &e) == nil:
 			stall.Stop() // the receiver may be slow
 			err = entry(e)
