@@ -5,6 +5,8 @@ package unattend
 
 import (
 	"cmp"
+	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"net/netip"
@@ -78,6 +80,9 @@ func parse(text []byte) (*etree.Element, error) {
 	doc := etree.NewDocument()
 	doc.ReadSettings.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // edited.Text has decoded it
 	if err := doc.ReadFromBytes(edited.Text(text)); err != nil {
+		if syntax, is := errors.AsType[*xml.SyntaxError](err); is { // its text quotes the file, such as a password with an &
+			err = fmt.Errorf("XML syntax error on line %d", syntax.Line)
+		}
 		return nil, catalog.AnswerFileInvalid.Err(err)
 	}
 	if root := doc.Root(); root == nil || root.Tag != "unattend" || root.Space != "" {

@@ -61,6 +61,16 @@ func TestBadAnswersAreRefused(t *testing.T) {
 	}
 }
 
+// TestErrorHasNoPartOfAPassword matters because the record keeps the errors of calls.
+func TestErrorHasNoPartOfAPassword(t *testing.T) {
+	for _, password := range []string{"Pa&secret", "Pa&secret;", "Pa<secret>", "Pa</secret x>"} {
+		err := Answers{File: []byte(strings.Replace(sample, "Пароль", password, 1)), Name: "a"}.Check(1)
+		if err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("with the password %s the error is %v, want one without it", password, err)
+		}
+	}
+}
+
 func TestNameIsReadBackFromTheCD(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cd.iso")
 	if err := (Answers{File: []byte("<unattend/>"), Name: "APP1"}).Write(path, ""); err != nil {
