@@ -3,6 +3,7 @@ package changes
 import (
 	"reflect"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -21,6 +22,9 @@ func Reverted(folder string, now vm.Settings, text []byte) vm.Settings {
 	_, then, err := vm.Amend(folder, text, func(*yaml.Node) {})
 	if err != nil || len(then.Disks) != len(now.Disks) {
 		return now
+	}
+	if !strings.EqualFold(then.UUID, now.UUID) { // the VM is a copy, and the checkpoint has the MAC addresses of the original
+		then.Networks = now.Networks
 	}
 	then.UUID, then.GenerationID, then.MachineType = now.UUID, now.GenerationID, now.MachineType
 	then.Description, then.Tags, then.Template = now.Description, now.Tags, now.Template
