@@ -137,7 +137,7 @@ var (
 	StopFirstAdvice         = phrase("stop-first-advice", ". Solve that, or stop the VM first")
 	CheckpointMemoryMissing = phrase("checkpoint-memory-missing", "its memory, {path}, is missing or damaged")
 	CheckpointIdentityTaken = phrase("checkpoint-identity-taken",
-		"the checkpoint's memory has {shared}, which {other:vm} has now")
+		"the checkpoint has {shared}, which {other:vm} has now")
 	CheckpointMemoryDamaged = phrase("checkpoint-memory-damaged", "its memory, {path}, is damaged")
 	SettingsUnreadable      = phrase("settings-unreadable", "its settings cannot be read: {error}")
 	SettingsLackDisk        = phrase("settings-lack-disk", "its settings do not name the disk {path} any more")

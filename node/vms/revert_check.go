@@ -131,7 +131,7 @@ func resumeProblems(ctx context.Context, m *member.Member, g *pb.Group, to *pb.C
 	return problems, err
 }
 
-// bootProblems lists the known reasons why a VM's owner cannot start it with its current settings.
+// bootProblems lists the known reasons why a VM's owner cannot start it after a revert. then is from revertedSettings.
 func bootProblems(ctx context.Context, m *member.Member, g *pb.Group, folder string, then vm.Settings) (problems []message.Text) {
 	s, err := agent.Awaited(ctx, func() (vm.Settings, error) { return vm.Load(folder) })
 	if err != nil {
@@ -143,6 +143,11 @@ func bootProblems(ctx context.Context, m *member.Member, g *pb.Group, folder str
 		}
 	}
 	if then.Name != "" {
+		if !slices.Equal(then.Networks, s.Networks) { // a NIC that comes back may have left its MAC address to another VM
+			if other, shared, _ := m.SharedWithOthers(vm.Place{Settings: then, Folder: folder}, g.Name); other != "" {
+				problems = append(problems, catalog.CheckpointIdentityTaken.With(shared, other))
+			}
+		}
 		s = then
 	}
 	s.ISO = "" // a VM with checkpoints starts without a missing ISO image
