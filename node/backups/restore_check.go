@@ -109,6 +109,12 @@ func (r reading) withPresentDisks(p vm.FromPoint) (vm.FromPoint, error) {
 		} else if err != nil {
 			return p, err
 		}
+		// Only the disk's own file is copied. The database does not know the checkpoints of a VM that is not highly available.
+		if overlays, err := vm.OverlaysIn(p.Folder); err != nil {
+			return p, err
+		} else if len(overlays[present.Path]) > 0 {
+			return p, rpcerr.Refused(catalog.RestoreOverCheckpoints.Err(current.Name))
+		}
 		p.Present[path] = present
 		if i < 0 {
 			present.Slot = wanted.FreeSlot(cmp.Or(present.Bus, vm.VirtIO))
