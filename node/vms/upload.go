@@ -51,7 +51,7 @@ func (h *Handlers) place(volume string) (*member.Member, agent.MediaPlace, error
 	if err != nil {
 		return nil, agent.MediaPlace{}, err
 	}
-	place, err := uploadPlace(m, volume)
+	place, err := placeFor(m, volume)
 	return m, place, err
 }
 
@@ -165,10 +165,4 @@ func resumeMedium(m *member.Member, user string, start *apipb.MediumStart) (agen
 	}
 	p, err := place.Resume(user, start.Name, start.Size, start.Replace)
 	return place, p, err
-}
-
-// uploadPlace returns the directory that receives the uploads to a volume. Without a volume, it is the node's local directory or
-// that of the only volume.
-func uploadPlace(m *member.Member, volume string) (agent.MediaPlace, error) {
-	return placeFor(m, volume)
 }
