@@ -17,31 +17,11 @@ import (
 
 const sharePassword = "only, to read"
 
-// sambaScript serves $1/vms with the password $2. The share is writable, so that only the nodes keep it unchanged.
-const sambaScript = `set -e
-mount -t tmpfs none /run
-mkdir /run/samba
-cat >/run/smb.conf <<END
-[global]
-server role = standalone server
-load printers = no
-private dir = /run/samba
-state directory = /run/samba
-cache directory = /run/samba
-log file = $1/samba.log
-[VMs]
-path = $1/vms
-read only = no
-END
-printf '%s\n' "$2" "$2" | smbpasswd -c /run/smb.conf -s -a root
-exec smbd --foreground --no-process-group -s /run/smb.conf`
-
 // serveSMB returns the directory of the share \\192.168.100.1\VMs.
 func (b *bed) serveSMB(t *testing.T) string {
 	dir := t.TempDir()
 	must(t, os.Mkdir(dir+"/vms", 0o755))
-	pid := b.spawn(t, b.dir+"/samba.log", nil,
-		"unshare", "--mount", "--propagation=private", "sh", "-c", sambaScript, "sh", dir, sharePassword)
+	pid := b.spawn(t, b.dir+"/samba.log", nil, estatetest.SambaCommand(dir, sharePassword)...)
 	t.Cleanup(func() { syscall.Kill(-pid, syscall.SIGKILL) })
 	await(t, "Samba", func() error {
 		conn, err := net.Dial("tcp", "192.168.100.1:445")

@@ -25,27 +25,6 @@ import (
 // listedEnv is the number of VMs that TestListOfASource lists, and portEnv the port of the host's Samba.
 const listedEnv, portEnv = "QUORATE_SMB_VMS", "QUORATE_SMB_PORT"
 
-// hostSambaScript serves $1/vms on the loopback's port $2, for root with the password $3.
-const hostSambaScript = `set -e
-mount -t tmpfs none /run
-mkdir /run/samba
-cat >/run/smb.conf <<END
-[global]
-server role = standalone server
-interfaces = 127.0.0.1
-bind interfaces only = yes
-smb ports = $2
-load printers = no
-private dir = /run/samba
-state directory = /run/samba
-cache directory = /run/samba
-log file = $1/samba.log
-[VMs]
-path = $1/vms
-END
-printf '%s\n' "$3" "$3" | smbpasswd -c /run/smb.conf -s -a root
-exec smbd --foreground --no-process-group -s /run/smb.conf`
-
 // TestListOfASource lets a VM list a share of this host, and logs the time and the requests that it takes.
 func TestListOfASource(t *testing.T) {
 	count, err := strconv.Atoi(os.Getenv(listedEnv))
@@ -77,7 +56,8 @@ func serveSource(t *testing.T, count int) string {
 	for i := range count {
 		estatetest.VM{Number: i, Disk: empty}.Write(t, filepath.Join(dir, "vms"))
 	}
-	samba := exec.Command("unshare", "--mount", "--propagation=private", "sh", "-c", hostSambaScript, "sh", dir, number, anna.Password)
+	command := estatetest.SambaCommand(dir, anna.Password, "interfaces = 127.0.0.1", "bind interfaces only = yes", "smb ports = "+number)
+	samba := exec.Command(command[0], command[1:]...)
 	samba.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	must(t, samba.Start())
 	t.Cleanup(func() { _, _ = syscall.Kill(-samba.Process.Pid, syscall.SIGKILL), samba.Wait() })
