@@ -20,6 +20,7 @@ import (
 	"quorate/csv/handover"
 	"quorate/csv/mount"
 	"quorate/host/disk"
+	"quorate/host/mounts/mounttable"
 	"quorate/node/noded/holder"
 	"quorate/node/noded/keeperpb"
 )
@@ -132,6 +133,9 @@ func (k *Keeper) takeOver(ctx context.Context, conf *config, names []string, lea
 	if err != nil {
 		return err
 	}
+	if path := brokenMountInUse(k.o.StorageDir, names); path != "" {
+		return fmt.Errorf("the mount at %s has ended with it, and has open files", path)
+	}
 	k.mu.Lock()
 	k.lease.Inherit(lease.Until, conf.lease())
 	k.until.Store(int64(lease.Until))
@@ -157,6 +161,19 @@ func (k *Keeper) takeOver(ctx context.Context, conf *config, names []string, lea
 		}
 	}
 	return nil
+}
+
+// brokenMountInUse returns the mount of a volume that the holder has not kept, as before Linux 6.9, and that has open files. Their VMs can
+// never do I/O again, and would run without a lease from that volume. It removes such mounts that are unused.
+func brokenMountInUse(storageDir string, kept []string) string {
+	mounts, _ := mounttable.Read() // unmountStaleLocked reports a failure
+	for _, m := range mounts {
+		isBroken := m.Type == mountType && filepath.Dir(m.Point) == filepath.Clean(storageDir) && !slices.Contains(kept, filepath.Base(m.Point))
+		if isBroken && errors.Is(syscall.Unmount(m.Point, 0), syscall.EBUSY) {
+			return m.Point
+		}
+	}
+	return ""
 }
 
 // adoptDisk adopts the disk of a group, or else gives it up. The group then fails, which costs no VM.

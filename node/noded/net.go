@@ -229,6 +229,9 @@ func userTimeout(_, _ string, c syscall.RawConn) error {
 	return err
 }
 
+// mountType is the type of noded's FUSE mounts in the mount table.
+const mountType = "fuse.quorate"
+
 // unmountStaleLocked removes the mounts of volumes and group disks that a previous noded has left and this
 // process has not adopted.
 func (k *Keeper) unmountStaleLocked() {
@@ -253,7 +256,7 @@ func (k *Keeper) unmountStaleLocked() {
 			continue
 		}
 		flags := syscall.MNT_DETACH
-		if m.Type == "fuse.quorate" { // force only unserved FUSE mounts; a bind-mounted directory may have other users
+		if m.Type == mountType { // force only unserved FUSE mounts; a bind-mounted directory may have other users
 			flags |= syscall.MNT_FORCE
 		}
 		if err := syscall.Unmount(path, flags); err != nil {

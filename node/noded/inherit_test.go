@@ -1,0 +1,49 @@
+package noded
+
+import (
+	"os"
+	"testing"
+
+	"quorate/node/noded/holder"
+	"quorate/resources/vm/process"
+	"quorate/test/kit/wait"
+)
+
+// loseMountAtExit leaves the holder without the volume's mount, as on a kernel that cannot resend requests.
+func (p *daemon) loseMountAtExit() {
+	p.r.t.Helper()
+	h, err := holder.Dial(p.run())
+	must(p.r.t, err)
+	defer h.Close()
+	wait.For(p.r.t, "the holder knows the lease", func() bool { _, lease, err := h.List(); return err == nil && lease.Until > 0 })
+	must(p.r.t, h.Drop("Volume1"))
+}
+
+// TestVMsDoNotContinueOnABrokenMount checks that the next noded kills the VMs if their files ended with the previous one. They could
+// never do I/O again, and no fence on that volume would wait for them.
+func TestVMsDoNotContinueOnABrokenMount(t *testing.T) {
+	p, file, vm := withVM(t, true)
+	disk, err := os.Open(file)
+	must(t, err)
+	defer disk.Close()
+	p.loseMountAtExit()
+	p.kill()
+	p.start()
+	if s, exists := process.StandingOf(vm.Process.Pid); exists && s.Memory && !s.Killed {
+		t.Fatalf("the VM's process is %+v under the next noded, want it killed", s)
+	}
+	p.attach(2)
+	reads(t, file, "survives")
+}
+
+// TestUnusedBrokenMountCostsNoVM checks that VMs on other volumes continue if no file of a broken mount is open.
+func TestUnusedBrokenMountCostsNoVM(t *testing.T) {
+	p, _, vm := withVM(t, true)
+	p.loseMountAtExit()
+	p.kill()
+	p.start()
+	awaitFrozen(t, vm, false)
+	if s, _ := process.StandingOf(vm.Process.Pid); s.Killed {
+		t.Fatalf("the VM's process is %+v under the next noded, want it running", s)
+	}
+}
