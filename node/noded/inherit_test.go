@@ -1,7 +1,9 @@
 package noded
 
 import (
+	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"quorate/node/noded/holder"
@@ -46,4 +48,23 @@ func TestUnusedBrokenMountCostsNoVM(t *testing.T) {
 	if s, _ := process.StandingOf(vm.Process.Pid); s.Killed {
 		t.Fatalf("the VM's process is %+v under the next noded, want it running", s)
 	}
+}
+
+// TestHeldVMsWaitForAPendingVolume restarts noded during a hold. The leader's lease returns first, and may be that of an old majority.
+func TestHeldVMsWaitForAPendingVolume(t *testing.T) {
+	p, _, vm := withVM(t, true)
+	p.kill()
+	awaitFrozen(t, vm, true)
+	lun := strings.TrimPrefix(p.r.url, "iscsi://")
+	must(t, errors.Join(os.Rename(lun, lun+".away"), os.Mkdir(lun, 0o700)))
+	p.start()
+	var held int64
+	wait.For(t, "the lease", func() bool { s := p.fetchStatus(); held = s.Lapse.GetHeldMs(); return s.Lease.GetValid() })
+	wait.For(t, "another second of the hold, or its end",
+		func() bool { s := p.fetchStatus(); return s.Lapse.GetHeldMs() > held+1000 || !s.Holding })
+	if !p.fetchStatus().Holding {
+		t.Fatal("the VMs continue, although no volume has responded")
+	}
+	must(t, errors.Join(os.Remove(lun), os.Rename(lun+".away", lun)))
+	awaitFrozen(t, vm, false)
 }

@@ -228,7 +228,7 @@ func (k *Keeper) fencedOnAVolume(ctx context.Context) error {
 		}
 		return nil
 	})
-	if fenced == nil && len(leases) > 0 && !responded.Load() {
+	if fenced == nil && (len(leases) > 0 || k.hasPending()) && !responded.Load() {
 		return errNoVolumeResponds
 	}
 	return fenced
