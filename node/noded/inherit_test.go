@@ -68,3 +68,17 @@ func TestHeldVMsWaitForAPendingVolume(t *testing.T) {
 	must(t, errors.Join(os.Remove(lun), os.Rename(lun+".away", lun)))
 	awaitFrozen(t, vm, false)
 }
+
+// TestStateOfAnAbandonedRunIsNotInherited checks that a noded that starts from scratch in the same epoch does not leave its predecessor's
+// lapse to its successor, which would stop the groups at a reload.
+func TestStateOfAnAbandonedRunIsNotInherited(t *testing.T) {
+	p, _, _ := withVM(t, false)
+	p.r.lapse(p.testNode)
+	p.kill()
+	p.killHolder()
+	p.start()
+	p.r.endLapse(p.testNode)
+	if saved, err := loadRunState(p.run(), 1); err != nil || saved.GroupsStopped {
+		t.Errorf("the state for the next noded = %+v, %v; want groups that may run", saved, err)
+	}
+}

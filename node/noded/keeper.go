@@ -241,6 +241,7 @@ func (k *Keeper) recoverState(ctx context.Context, conf *config) error {
 			k.endEpochLocked()
 		}
 		k.enterEpochLocked()
+		k.saveRunStateLocked() // the epoch may be the same, so the next noded would take the previous one's state for this one's
 	}
 	return nil
 }
