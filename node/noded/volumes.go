@@ -135,9 +135,13 @@ func (k *Keeper) open(ctx context.Context, m *keeperpb.AttachRequest, in *inheri
 	}
 	ok := false
 	defer func() {
-		if !ok {
-			_ = lun.Close()
+		if ok {
+			return
 		}
+		if a.gate != nil {
+			a.gate.close() // ends keyLost
+		}
+		_ = lun.Close()
 	}()
 	if err := a.check(ctx, lun, m); err != nil {
 		return nil, err
