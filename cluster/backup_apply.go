@@ -94,6 +94,9 @@ func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 	if d.s.BackupTargets[k.Target] == nil {
 		return notFound(catalog.NoSuchBackupTarget.With(k.Target))
 	}
+	if k.Schedule != "" && d.s.BackupSchedules[k.Schedule].GetTarget() != k.Target {
+		return notFound(catalog.NoSuchSchedule.With(k.Schedule))
+	}
 	for _, name := range k.Machines {
 		if g := d.s.Groups[name]; g == nil {
 			return notFound(catalog.NoSuchGroup.With(name))
@@ -109,7 +112,7 @@ func (d *Database) backupRun(c *pb.Command, k *pb.BackupRun) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, catalog.ClusterHasNoVMs.With())
 	}
 	for _, g := range machines {
-		d.queueBackup(c, g, k.Target, "")
+		d.queueBackup(c, g, k.Target, k.Schedule)
 		firstFor(g, k.Target).NotBeforeMs = 0 // a job that waits after a failure would hold up the new one
 	}
 	d.event(c, k.Target, catalog.BackupAsked.With(k.Target, someNames(machines)))

@@ -11,9 +11,19 @@ import (
 
 // Verification is a restore point that a schedule wants verified.
 type Verification struct {
-	Machine, Target string
-	Point           *pb.BackupPoint
-	How             *pb.BackupVerification
+	Machine, Target, Schedule string
+	Point                     *pb.BackupPoint
+	How                       *pb.BackupVerification
+}
+
+// Replacement returns the request for the backup that follows if the restore point is damaged. It belongs to the schedule, because
+// nobody knows of it who would remove it by hand.
+func (v Verification) Replacement(s *pb.State) *pb.Command {
+	run := &pb.BackupRun{Machines: []string{v.Machine}, Target: v.Target}
+	if FormatOf(s) >= SafeDefaultsFormat {
+		run.Schedule = v.Schedule
+	}
+	return &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: run}}
 }
 
 const (
@@ -66,7 +76,7 @@ func NextVerification(s *pb.State, node uint64, busyTargets ...string) (next Ver
 			// Half an interval of the backups keeps a restore point that is a little early from postponing the verification.
 			due := last == nil || last.Fault != "" || point.AtMs-last.PointMs >= how.EveryMs-b.EveryMs/2 || point.AtMs < last.PointMs
 			if at := last.GetAtMs(); due && (!is || at < oldest || at == oldest && g.Name < next.Machine) {
-				next = Verification{g.Name, b.Target, point, how}
+				next = Verification{g.Name, b.Target, name, point, how}
 				is = true
 				oldest = at
 			}

@@ -146,3 +146,16 @@ func TestScheduleVerifiesUnlessThatIsSwitchedOff(t *testing.T) {
 		t.Error("a schedule that never verifies still wants a verification")
 	}
 }
+
+func TestReplacementOfADamagedPointBelongsToItsSchedule(t *testing.T) {
+	for format, want := range map[uint32]string{Format: "nightly", PreviousFormat: ""} {
+		d := withVerification(t)
+		d.s.Cluster.Format = format
+		setLatest(d.s.Groups["sql"], "nas", &pb.BackupPoint{Id: "damaged"})
+		v, _ := NextVerification(d.s, d.s.Groups["sql"].Owner)
+		d.must(v.Replacement(d.s))
+		if jobs := d.s.Groups["sql"].Backups.Jobs; len(jobs) != 1 || jobs[0].Schedule != want {
+			t.Errorf("format %d: the jobs are %v, want one of the schedule %q", format, jobs, want)
+		}
+	}
+}

@@ -21389,6 +21389,7 @@ type BackupRun struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machines      []string               `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"` // none: all
 	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
+	Schedule      string                 `protobuf:"bytes,3,opt,name=schedule,proto3" json:"schedule,omitempty"` // the restore points expire with those of this schedule; empty: they never expire
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21433,6 +21434,13 @@ func (x *BackupRun) GetMachines() []string {
 func (x *BackupRun) GetTarget() string {
 	if x != nil {
 		return x.Target
+	}
+	return ""
+}
+
+func (x *BackupRun) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
 	}
 	return ""
 }
@@ -35476,10 +35484,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12\x19\n" +
 	"\bafter_ms\x18\x03 \x01(\x03R\aafterMs\x12\x17\n" +
 	"\aslot_ms\x18\x04 \x01(\x03R\x06slotMs\x12\x19\n" +
-	"\buntil_ms\x18\x05 \x01(\x03R\auntilMs\"?\n" +
+	"\buntil_ms\x18\x05 \x01(\x03R\auntilMs\"a\n" +
 	"\tBackupRun\x12\x1a\n" +
 	"\bmachines\x18\x01 \x03(\tR\bmachines\x12\x16\n" +
-	"\x06target\x18\x02 \x01(\tR\x06target\":\n" +
+	"\x06target\x18\x02 \x01(\tR\x06target\x12 \n" +
+	"\bschedule\x18\x03 \x01(\tB\x04\x88\xb5\x18\x12R\bschedule\":\n" +
 	"\fBackupCancel\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\"}\n" +

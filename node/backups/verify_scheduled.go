@@ -84,8 +84,9 @@ func (r *damageReplacer) replace(ctx context.Context, m *member.Member, v cluste
 		return
 	}
 	r.asked.Store(key, time.Now())
-	run := &pb.BackupRun{Machines: []string{v.Machine}, Target: v.Target}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: run}}); err != nil {
+	var run *pb.Command
+	m.DB.View(func(s *pb.State) { run = v.Replacement(s) })
+	if _, err := m.Propose(ctx, run); err != nil {
 		m.Log.Warn("a damaged restore point is replaced only by the next backup", zap.String("machine", v.Machine), zap.Error(err))
 	}
 }

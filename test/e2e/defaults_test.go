@@ -114,16 +114,17 @@ func (u *newUser) damagedBackupIsReplaced() {
 	u.vmForm("schedule", "", "was saved")
 	u.s.AfterBoot("the damage is found, and a new full backup is made", func() error {
 		var points []struct {
-			Full   bool
-			Damage string
+			Full             bool
+			Damage, Schedule string
 		}
 		listed := u.s.Must("s1", "backup", "list", stage.Machine, "-o", "json")
 		u.s.Check(json.Unmarshal([]byte(listed), &points))
-		if last := points[len(points)-1]; len(points) < 3 || points[1].Damage == "" || last.Damage != "" || !last.Full {
+		if last := points[len(points)-1]; last.Schedule == "" || last.Damage != "" || !last.Full {
 			return fmt.Errorf("the restore points are %s", listed)
 		}
 		return nil
 	})
+	says(u.t, u.s.Must("s1", "events", "-o", "json"), "backup-damaged") // the damaged restore point may have expired
 	u.s.Must("s1", "backup", "restore", stage.Machine, "--as", "restored")
 	u.s.RecordsOf("restored")
 }
