@@ -91,8 +91,7 @@ func mediumMayChange(s *pb.State, name string) error {
 	return nil
 }
 
-// changeMedium changes the ISO image in the CD drive of a VM on this node. It changes the settings first, so
-// that the VM never restarts with the ejected image, and then the running VM. Other actions on the VM are
+// changeMedium changes the ISO image in the CD drive of a VM on this node. Other actions on the VM are
 // excluded meanwhile, because a migration would carry the old image along.
 func changeMedium(ctx context.Context, m *member.Member, name, folder, iso string, force bool) (running bool, err error) {
 	if preview.Active(ctx) {
@@ -107,15 +106,32 @@ func changeMedium(ctx context.Context, m *member.Member, name, folder, iso strin
 	if err != nil {
 		return false, err
 	}
-	if err := vm.SetMedium(folder, iso); err != nil {
-		return false, connect.NewError(connect.CodeFailedPrecondition, err)
-	}
 	if mc == nil {
-		return false, vm.RemoveAnswerFile(folder)
+		return false, exchangeMedium(name, folder, iso, func() error { return nil })
 	}
-	if err := mc.ChangeMedium(ctx, iso, force); err != nil {
-		return true, rpcerr.Refused(catalog.ChangeAtNextStart.Err(name, err))
+	if err := exchangeMedium(name, folder, iso, func() error { return mc.ChangeMedium(ctx, iso, force) }); err != nil {
+		return true, err
 	}
 	m.Log.Info("ISO image changed", zap.String("machine", name), zap.String("medium", iso))
-	return true, vm.RemoveAnswerFile(folder)
+	return true, nil
+}
+
+// exchangeMedium changes the settings before the drive, so that the VM never restarts with the ejected image. An answer file leaves the
+// drive first, because Tend deletes it only while the settings name it.
+func exchangeMedium(name, folder, iso string, changeDrive func() error) error {
+	hasAnswerFile := member.PlaceOf(folder).ISO == vm.AnswerFile
+	if hasAnswerFile {
+		if err := changeDrive(); err != nil {
+			return rpcerr.Refused(err)
+		}
+	}
+	if err := vm.SetMedium(folder, iso); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	if !hasAnswerFile {
+		if err := changeDrive(); err != nil {
+			return rpcerr.Refused(catalog.ChangeAtNextStart.Err(name, err))
+		}
+	}
+	return vm.RemoveAnswerFile(folder)
 }
