@@ -52,8 +52,9 @@ type Clone struct {
 	Finish func(folder string, s Settings) error
 }
 
-// AnswerFile is the name of the CD from which Windows Setup configures a clone. It has passwords, so no copy of the VM gets it.
-const AnswerFile = "unattend.iso"
+// AnswerFile is the name of the CD from which Windows Setup configures a clone. It has passwords, so no copy of the VM gets it,
+// and it is deleted after its use. So it must not be a name that users give their own files.
+const AnswerFile = "quorate-unattend.iso"
 
 // Seeded reports whether the VM has a cloud-init ISO image that Create generated.
 func (s Settings) Seeded() bool { return s.ISO == seedFile || s.Drivers == seedFile }
