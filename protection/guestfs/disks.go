@@ -32,6 +32,9 @@ var ErrStalled = errors.New("the next file was not read within a minute")
 // processes limits the memory of all requests together.
 var processes = make(chan struct{}, 8)
 
+// downloads limits the processes whose receivers may be slow without end, so that some remain for listings.
+var downloads = make(chan struct{}, cap(processes)-2)
+
 // Stat describes one path.
 func (d Disks) Stat(ctx context.Context, path string) (found Entry, err error) {
 	_, err = d.ask(ctx, request{Operation: opStat, Path: path}, func(e Entry) error { found = e; return nil }, nil)
@@ -68,6 +71,12 @@ func (d Disks) collect(ctx context.Context, r request) (entries []Entry, hasMore
 // Read passes on a file, or a folder and all below it. open returns where the content of an entry goes. It may return nil for a folder,
 // and for an entry with an obstacle.
 func (d Disks) Read(ctx context.Context, path string, open func(Entry) (io.Writer, error)) error {
+	select {
+	case downloads <- struct{}{}:
+		defer func() { <-downloads }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	var to io.Writer
 	var current Entry
 	var left int64
