@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
@@ -46,7 +47,9 @@ func checkUnit(ctx context.Context, m *member.Member, set *pb.ResourceSet) (note
 	var owners []*pb.Node
 	m.DB.View(func(s *pb.State) {
 		if g := s.Groups[set.Group]; g != nil {
-			owners = cluster.PossibleOwners(s, g)
+			for _, n := range cluster.PossibleOwners(s, g) {
+				owners = append(owners, proto.CloneOf(n)) // they are read after the lock is released
+			}
 		}
 	})
 	ctx, cancel := context.WithTimeout(ctx, agent.UnitTimeout)
