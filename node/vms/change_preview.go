@@ -65,8 +65,7 @@ func previewChange(ctx context.Context, m *member.Member, name, folder string, c
 		if known := m.Agent.Known(name); known && !slices.Equal(was.Tags, next.Tags) { // the schedules and rights follow from the tags
 			tags := &pb.GroupTags{Name: name, Tags: next.Tags}
 			m.DB.View(func(s *pb.State) { tags.Before = slices.Clone(s.Groups[name].GetTags()) })
-			_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupTags{GroupTags: tags}})
-			return cmp.Or(preview.Stop(ctx), err)
+			_, _ = m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupTags{GroupTags: tags}}) // its refusal does not fail the real change
 		}
 		return preview.Stop(ctx)
 	})
