@@ -78,3 +78,24 @@ func TestRevocationAfterAForceSparesCurrentNodes(t *testing.T) {
 		t.Errorf("revokeBelow = %d, which revokes the lease of a node at epoch 3", got)
 	}
 }
+
+// TestLeaderWithoutHeartbeatsYields checks that only a volume on which heartbeats can be read keeps the leadership on a node.
+func TestLeaderWithoutHeartbeatsYields(t *testing.T) {
+	for name, other := range map[string]*pb.Volume{
+		"its own local volume":   {Directory: "/srv", LocalNode: "s1", Status: map[uint64]*pb.VolumeStatus{1: {State: "direct"}}},
+		"another's local volume": {Directory: "/srv", LocalNode: "s3", Status: map[uint64]*pb.VolumeStatus{3: {State: "direct"}}},
+		"a closed volume":        {Disk: "other", Maintenance: true, Status: map[uint64]*pb.VolumeStatus{1: {State: Closed}}},
+		"an unattached volume":   {Directory: "/mnt"},
+	} {
+		p, n := silentFor(t, "3s")
+		s := p.State()
+		s.Volumes["Volume1"].Status[1].State, s.Volumes["Other"] = PathLost, other
+		w := p.c.watchOf(Input{}, n)
+		w.blind, w.gain = w.read.Add(time.Second), true
+		in := Input{Self: 1, Leader: 1, State: s, CaughtUp: map[uint64]bool{3: true}}
+		in.Conf.Voters = []uint64{1, 2, 3}
+		if got := p.c.yieldToNodeWithStorage(in); len(got) != 1 || got[0].ID != 3 {
+			t.Errorf("with %s, a leader without the SAN makes the changes %v, want a transfer to s3", name, got)
+		}
+	}
+}

@@ -346,8 +346,8 @@ func (c *Controller) gainsByFence(in Input, n *pb.Node, run bool) bool {
 	})
 }
 
-// yieldToNodeWithStorage returns the transfer of the leadership to a node that reaches a volume, if this one reaches none and so cannot
-// tell whether a silent node is dead.
+// yieldToNodeWithStorage returns the transfer of the leadership to a node that reaches a shared volume, if this one reaches none and so
+// cannot tell whether a silent node is dead.
 func (c *Controller) yieldToNodeWithStorage(in Input) []quorum.Change {
 	isUnknown := func(n *pb.Node) bool {
 		w := c.outage.watches[n.Id]
@@ -355,7 +355,7 @@ func (c *Controller) yieldToNodeWithStorage(in Input) []quorum.Change {
 	}
 	reachesAVolume := func(node uint64) bool {
 		for _, v := range in.State.Volumes {
-			if hasPath(v.Status[node]) {
+			if st := v.Status[node]; st != nil && hasPath(st) && !IsLocal(v) && !wantsClosed(v) {
 				return true
 			}
 		}
