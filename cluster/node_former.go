@@ -50,6 +50,11 @@ func (d *Database) succeedFormerNode(n *pb.Node) {
 			v.Nodes[n.Id] = bridge
 		}
 	}
+	for _, v := range d.s.Volumes {
+		if v.LocalNode == former.Name {
+			v.LocalNode = n.Name // the names may differ in case
+		}
+	}
 	for _, g := range d.s.Groups {
 		for _, owners := range [][]uint64{g.Policy.GetPreferred(), g.Policy.GetPossible()} {
 			if at := slices.Index(owners, former.Id); at >= 0 {
@@ -59,8 +64,11 @@ func (d *Database) succeedFormerNode(n *pb.Node) {
 	}
 }
 
-// isPinned reports whether a group may run on no node of the cluster but this one.
+// isPinned reports whether a group may run on no node of the cluster but this one, by its policy or because its files are there.
 func isPinned(s *pb.State, g *pb.Group, node uint64) bool {
+	if v := LocalVolumeOf(s, g); v != nil {
+		return IsMeantFor(v, s.Nodes[node])
+	}
 	possible := g.Policy.GetPossible()
 	return len(possible) > 0 && !slices.ContainsFunc(possible, func(id uint64) bool { return id != node && s.Nodes[id] != nil })
 }
@@ -68,7 +76,7 @@ func isPinned(s *pb.State, g *pb.Group, node uint64) bool {
 // PinnedTo returns the names of the groups that can run nowhere without a node, sorted.
 func PinnedTo(s *pb.State, node uint64) (names []string) {
 	for name, g := range s.Groups {
-		if slices.Contains(g.Policy.GetPossible(), node) && isPinned(s, g, node) {
+		if (LocalVolumeOf(s, g) != nil || slices.Contains(g.Policy.GetPossible(), node)) && isPinned(s, g, node) {
 			names = append(names, name)
 		}
 	}

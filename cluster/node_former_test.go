@@ -33,3 +33,23 @@ func TestServerTakesThePlaceOfItsNamesake(t *testing.T) {
 		t.Errorf("the new node is %v, with the policy %v and the networks %v; want all of the old one", n, policy, s.VirtualNetworks)
 	}
 }
+
+// TestServerWithVMsOnItsOwnDisksCanBeReplaced replaces the system disk of a server whose other disks have a volume.
+func TestServerWithVMsOnItsOwnDisksCanBeReplaced(t *testing.T) {
+	d := newDB(t)
+	add := &pb.VolumeAdd{Name: "Own", Directory: "/srv", DirectoryId: "1", LocalNode: "s2"}
+	d.must(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: add}})
+	d.State().Groups["sql"].Volume = "Own"
+	d.must(down(2, 1))
+	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
+	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
+	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: 1, To: 1}}})
+	if own, other := PinnedTo(d.State(), 2), PinnedTo(d.State(), 1); !slices.Equal(own, []string{"sql"}) || other != nil {
+		t.Errorf("%v can run only on s2, and %v only on s1; want sql, and none", own, other)
+	}
+	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
+	d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "S2", Facts: &pb.NodeFacts{Format: Format}}}}})
+	if s := d.State(); !IsMeantFor(s.Volumes["Own"], s.Nodes[3]) {
+		t.Errorf("the volume is on %s, want it on the new node S2", s.Volumes["Own"].LocalNode)
+	}
+}
