@@ -224,8 +224,8 @@ func (c *Controller) checkLiveness(in Input, n *pb.Node) []*pb.Command {
 	}
 	keeperSilent, unheard := noLease >= p.Dead, min(noRaft, noLease)
 	if h.Renewed.IsZero() {
-		// A live noded finds a new leader within a few renewals. Once its lease has expired it has stopped
-		// its VMs, so there is no reason to wait for it.
+		// A live noded finds a new leader within a few renewals. Once its lease has expired, it is silent
+		// whatever the reason.
 		keeperSilent = noLease >= p.foundWithin() || in.Now.After(c.LeaseEnd(in, n.Id))
 		unheard = min(noRaft, noLease+in.Quiet)
 	}
