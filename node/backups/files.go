@@ -58,7 +58,7 @@ func (r reading) withGuestFiles(ctx context.Context, named string, use func(gues
 	} else if errors.Is(err, guestfs.ErrNotFound) {
 		return rpcerr.NotFound(catalog.NoSuchGuestFile.Err(r.ID, named))
 	} else if err != nil {
-		return withRPCCode(r.recordIfDamaged(ctx, err))
+		return withRPCCode(r.recordNewDamage(ctx, err))
 	}
 	return nil
 }

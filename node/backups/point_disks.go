@@ -13,7 +13,7 @@ import (
 func (r reading) guestSettings(ctx context.Context) (vm.Settings, error) {
 	files, err := r.store.Files(ctx, r.reading(r.key))
 	if err != nil {
-		return vm.Settings{}, withRPCCode(r.recordIfDamaged(ctx, err))
+		return vm.Settings{}, withRPCCode(r.recordNewDamage(ctx, err))
 	}
 	settings, err := vm.FromPoint{Folder: r.Machine, Files: files}.Original()
 	if err != nil {

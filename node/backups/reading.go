@@ -104,6 +104,20 @@ func (r reading) recordIfDamaged(ctx context.Context, err error) error {
 	return err
 }
 
+// recordNewDamage is like recordIfDamaged for a read of single blocks or files, whose damage the store has not recorded. It skips a
+// restore point that is known to be damaged, because each record asks for another full backup.
+func (r reading) recordNewDamage(ctx context.Context, err error) error {
+	isLatest := false
+	r.m.DB.View(func(s *pb.State) {
+		isLatest = s.Groups[r.Machine].GetBackups().GetLatest()[r.target.Name].GetId() == r.ID
+	})
+	if errors.Is(err, store.ErrDamaged) && (r.Damage == "" || isLatest) {
+		r.recordCheck(ctx, err.Error())
+		r.store.NoteDamage(ctx, r.reading(r.key), err)
+	}
+	return err
+}
+
 // recordCheck records the result of checking the restore point.
 func (r reading) recordCheck(ctx context.Context, damage string) {
 	record(ctx, r.m, &pb.Command{

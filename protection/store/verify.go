@@ -155,6 +155,14 @@ func checksum(j *job, f io.Reader) (string, error) {
 	}
 }
 
+// NoteDamage records in the target that a read of a restore point has failed with err, if that is ErrDamaged.
+func (s *Store) NoteDamage(ctx context.Context, r Reading, err error) {
+	_, _ = runInVMDir(ctx, s, r.Machine, Pace{}, func(j *job, d dir) (none, error) { // the reader reports err anyway
+		d.noteDamage(j, r.ID, err)
+		return none{}, nil
+	})
+}
+
 // noteDamage records damage that a read has found, as a verification would.
 func (d dir) noteDamage(j *job, id string, err error) {
 	if !errors.Is(err, ErrDamaged) {
