@@ -14,12 +14,15 @@ import (
 	"quorate/internal/catalog"
 	"quorate/internal/message/messagepb"
 	"quorate/internal/rpcerr"
+	"quorate/node/agent"
 	"quorate/node/agent/checkpoint"
 	"quorate/node/member"
 	"quorate/node/member/handler"
 	"quorate/node/provision/provisioner"
 	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
 	"quorate/resources/vm/exporting"
+	"quorate/resources/vm/overlay"
 )
 
 // exportCheckpoint is the time layout of the name of the checkpoint that a running VM has during its export.
@@ -40,6 +43,11 @@ func (h *Handlers) VmExport(
 		return err
 	}
 	e.Settings = settings
+	if from != "" {
+		if e.Settings, err = checkpointSettings(ctx, m, name, from, settings); err != nil {
+			return err
+		}
+	}
 	if err := e.Check(); err != nil {
 		return rpcerr.Invalid(err)
 	}
@@ -83,6 +91,23 @@ func (h *Handlers) VmExport(
 			_, err = checkpointNamed(g, from)
 		}
 		return err
+	})
+}
+
+// checkpointSettings returns the settings that a revert to a checkpoint would give a VM. The guest in it may boot with no others.
+func checkpointSettings(ctx context.Context, m *member.Member, name, from string, now vm.Settings) (vm.Settings, error) {
+	g, err := withCheckpoints(ctx, m, name)
+	if err != nil {
+		return now, err
+	}
+	of, err := checkpointNamed(g, from)
+	if err != nil {
+		return now, err
+	}
+	folder := m.Agent.Folder(g.Volume, g.Folder)
+	return agent.Awaited(ctx, func() (vm.Settings, error) {
+		text, err := overlay.SettingsOf(folder, of.Id)
+		return changes.Reverted(folder, now, text), err
 	})
 }
 
