@@ -1,9 +1,11 @@
 package trio
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -53,4 +55,29 @@ func TestChangeWaitsUntilARevertIsWritten(t *testing.T) {
 	}
 	c.must(nil, durable.Write(path, after, 0o640))
 	c.must(nil, <-ended)
+}
+
+func TestRevertDoesNotBringBackTheMACAddressOfAnotherVM(t *testing.T) {
+	t.Parallel()
+	b, ctx := newBackupBench(t), t.Context()
+	const mac = "52:54:00:00:00:01"
+	giveNIC := func(name string) (takeBack func()) {
+		path := vm.SettingsPath(filepath.Join(b.dir, Volume, name))
+		text, err := os.ReadFile(path)
+		b.must(nil, err)
+		b.must(nil, durable.Write(path, append(slices.Clone(text), "networks: [{name: br0, mac: '"+mac+"'}]\n"...), 0o640))
+		return func() { b.must(nil, durable.Write(path, text, 0o640)) }
+	}
+	b.create("web", "data")
+	b.create("heir", "data")
+	takeBack := giveNIC("web")
+	b.must(b.api.CheckpointCreate(ctx, connect.NewRequest(&apipb.CheckpointCreateRequest{Name: "web", Checkpoint: "a"})))
+	takeBack()
+	giveNIC("heir")
+	b.must(b.api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: "web"})))
+
+	_, err := b.api.CheckpointRevertCheck(ctx, connect.NewRequest(&apipb.CheckpointRevertRequest{Name: "web", Checkpoint: "a"}))
+	if got := fmt.Sprint(err); !strings.Contains(got, mac) || !strings.Contains(got, "heir") {
+		t.Errorf("the check of the revert = %v, want a refusal that names %s and heir", err, mac)
+	}
 }
