@@ -85,7 +85,7 @@ func (hs *hostings) yield() {
 	hs.reconcile(nil)
 	select {
 	case <-hs.m.ctx.Done():
-	case <-time.After(2 * hs.m.agent.Profile.Election):
+	case <-time.After(2 * hs.m.timings().Long.Election):
 	}
 }
 

@@ -51,7 +51,7 @@ func (r *run) describeCluster(ctx context.Context) (lines []*pb.DrillLine) {
 			fact("Hardware", "Array", name, err, info.Vendor+" "+info.Product, "firmware "+info.Revision, message.SizeText(info.Size))
 		}
 	}
-	fact("Versions", "Timings", "", nil, r.m.Agent.Profile.Name)
+	fact("Versions", "Timings", "", nil, cluster.TimingsOf(s, r.m.Agent.Profile).Long.Name)
 	took, err := agent.Awaited(ctx, r.measureLatency)
 	if err != nil {
 		took = make([]time.Duration, latencyWrites)

@@ -62,7 +62,7 @@ func (f *Faults) Inject(ctx context.Context, m *member.Member, kind string) (*ap
 		return nil, rpcerr.Refused(catalog.DrillRefused.Err(m.ID.NodeName, why))
 	}
 	portals, isComplete := portalsOf(ctx, s, m.ID.NodeID)
-	plan := planOf(kind, m.Agent.Profile, isComplete)
+	plan := planOf(kind, cluster.TimingsOf(s, m.Agent.Profile).Long, isComplete)
 	plan.Addresses = portals
 	lasts := max(plan.ForThese, plan.ForOthers)
 	if lasts == 0 {
