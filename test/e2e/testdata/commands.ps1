@@ -40,6 +40,10 @@ Check 'error*The connected cluster is*' { Get-ClusterNode -Cluster other }
 
 Check 'What if: Stop the VM "dc1".*,Running' { Stop-VM dc1 -TurnOff -WhatIf; (Get-VM dc1).State }
 Check 'What if*,Running' { $WhatIfPreference = $true; Stop-VM dc1 -TurnOff; (Get-VM dc1).State }
+Check 'error*-Name is empty*' { Stop-ClusterGroup '' -WhatIf }
+Check 'error*-Name is empty*' { Suspend-ClusterNode '' -Drain -WhatIf }
+Check 'error*-ComputerName is empty*' { Get-VM -ComputerName $null }
+Check 'error*-Tag is empty*' { Get-VM -Tag '' }
 Check 'error*AsJob*' { Start-VM dc1 -AsJob }
 Check 'Paused,Running' { (Suspend-VM dc1 -Passthru).State; (Resume-VM dc1 -Passthru).State }
 Check 'Saved,Running,Running' { (Save-VM dc1 -Passthru).State; (Start-VM dc1 -Passthru).State; (Restart-VM dc1 -Force -Passthru).State }

@@ -151,8 +151,19 @@ function Get-Owner([string]$Name) {
 
 function ConvertFrom-Milliseconds([long]$Time) { if ($Time) { [DateTimeOffset]::FromUnixTimeMilliseconds($Time).LocalDateTime } }
 
+# Assert-Chosen refuses an empty value for a parameter whose absence means all objects. It is most likely a variable that was never set.
+function Assert-Chosen($Cmdlet) {
+    $given = $Cmdlet.MyInvocation.BoundParameters
+    foreach ($parameter in 'Name', 'ComputerName', 'Tag', 'Group', 'InputObject') {
+        if (-not $given.ContainsKey($parameter)) { continue }
+        $values = @($given[$parameter])
+        if (-not $values.Count -or $values.Where({ -not $_ }).Count) { throw (New-Failure "-$parameter is empty: give a name.") }
+    }
+}
+
 # Select-Named returns the items with one of the names. A name without a wildcard that matches none is an error.
 function Select-Named($Cmdlet, [object[]]$Items, [object[]]$Names, [string]$Kind) {
+    Assert-Chosen $Cmdlet
     if (-not $Names) { return $Items }
     foreach ($name in $Names) {
         $pattern = if ($name -is [string]) { $name } else { [WildcardPattern]::Escape($name.Name) }

@@ -45,6 +45,7 @@ foreach ($name in $derived.Keys) {
 
 # Resolve-VM returns the VMs that names, patterns or objects stand for, as far as they are on the nodes of -ComputerName.
 function Resolve-VM($Cmdlet, [object[]]$VMs = @('*'), [switch]$Afresh) {
+    Assert-Chosen $Cmdlet
     $nodes = foreach ($computer in $Cmdlet.MyInvocation.BoundParameters['ComputerName']) { $computer.Split('.')[0] }
     if ($nodes) { $nodes = (Select-Named $Cmdlet (Get-Status).nodes $nodes 'node').name; if (-not $nodes) { return } }
     foreach ($wanted in $VMs) {
@@ -102,7 +103,7 @@ function New-VM {
         [string]$Template,
         [string]$SwitchName,
         [string]$Path,
-        [string]$ComputerName,
+        [ValidateNotNullOrEmpty()][string]$ComputerName,
         [ValidateSet('Linux', 'Windows')][string]$OS,
         [switch]$Force
     )
