@@ -29,6 +29,7 @@ Check 'sql2' { (Get-ClusterNode s2 | Get-ClusterGroup | Where-Object GroupType -
 Check 'dc1,sql1' { (Get-VM -ComputerName (Get-ClusterNode s1)).Name }
 Check 'Online,True' { $volume = Get-ClusterSharedVolume; $volume.State; $volume.SharedVolumeInfo.Partition.FreeSpace -gt 0 }
 Check 'Direct,Direct' { (Get-ClusterSharedVolumeState).StateInfo }
+Check '*dc1*Virtual Machine dc1*' { (Get-ClusterGroup).Name; (Get-ClusterResource).Name }
 Check 'Virtual Machine dc1' { (Get-ClusterGroup dc1 | Get-ClusterResource).Name }
 Check 'True' { (Get-VMHost s1).MemoryCapacity -gt 1GB }
 Check '*Up*' { (Get-ClusterNetwork).State }

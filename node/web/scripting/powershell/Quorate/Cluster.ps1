@@ -17,7 +17,7 @@ function Resolve-Group($Cmdlet, [object[]]$Names, [object]$Cluster) {
     $status = Get-Status $Cluster
     $groups, $nodes = $status.groups, @($Names | Where-Object { $_.PSTypeNames -contains 'Quorate.ClusterNode' })
     if ($nodes) { $groups = $groups | Where-Object owner -in $nodes.Name }
-    $Names = $Names | Where-Object { $_.PSTypeNames[0] -notin 'Quorate.ClusterNode', 'Quorate.Cluster' }
+    $Names = $Names | Where-Object { $null -ne $_ -and $_.PSTypeNames[0] -notin 'Quorate.ClusterNode', 'Quorate.Cluster' }
     foreach ($group in Select-Named $Cmdlet $groups $Names 'group') {
         $states = @{ online = 'Online'; paused = 'Online'; offline = 'Offline'; saved = 'Offline'; failed = 'Failed' }
         [pscustomobject]@{
