@@ -40,7 +40,7 @@ func (h *Handlers) Certified(r *http.Request) (access.Caller, error) {
 	}
 	if _, user, err := trust.PeerAdmin(cert); err == nil {
 		caller, err := certifiedUser(m, cert, user, refused)
-		if err != nil && hasCaughtUp(r, m) {
+		if err != nil && h.hasCaughtUp(r, m) {
 			caller, err = certifiedUser(m, cert, user, m.ID.Admitted(cert))
 		}
 		if err != nil {
@@ -52,10 +52,17 @@ func (h *Handlers) Certified(r *http.Request) (access.Caller, error) {
 }
 
 // hasCaughtUp makes this node's replica current, since another node may just have issued a credential that it lacks.
-func hasCaughtUp(r *http.Request, m *member.Member) bool {
+// Anybody can cause that with a wrong token, and raft drops its peers' messages while its queue is full. So one request at a time does it.
+func (h *Handlers) hasCaughtUp(r *http.Request, m *member.Member) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 	defer cancel()
-	return m.Barrier(ctx) == nil
+	select {
+	case h.catchingUp <- struct{}{}:
+		defer func() { <-h.catchingUp }()
+		return m.Barrier(ctx) == nil
+	case <-ctx.Done():
+		return false
+	}
 }
 
 func denied(err error) error {

@@ -23,9 +23,10 @@ type Handlers struct {
 	enrolment     *peer.Enrolment
 	signIn        *signin.Service
 	confirmations confirmations
+	catchingUp    chan struct{} // see hasCaughtUp
 }
 
 // New returns the handlers of a node.
 func New(joined handler.Membership, server *agent.Server, enrolment *peer.Enrolment, signIn *signin.Service) *Handlers {
-	return &Handlers{member: joined, server: server, enrolment: enrolment, signIn: signIn}
+	return &Handlers{member: joined, server: server, enrolment: enrolment, signIn: signIn, catchingUp: make(chan struct{}, 1)}
 }

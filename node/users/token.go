@@ -54,7 +54,7 @@ func (h *Handlers) Script(r *http.Request) (access.Caller, error) {
 	hash := hashOfToken(strings.TrimSpace(secret))
 	is := func(t *pb.Token) bool { return t.Hash == hash }
 	caller, err := tokenCaller(m, is)
-	if err != nil && hasCaughtUp(r, m) {
+	if err != nil && h.hasCaughtUp(r, m) {
 		return tokenCaller(m, is)
 	}
 	return caller, err
