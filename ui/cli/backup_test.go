@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -36,5 +38,15 @@ func TestBackupRunSaysOnceWhatABackupWaitsFor(t *testing.T) {
 	r := newFake(t).run(t, "backup", "run", "web1", "web2")
 	if r.status != 0 || strings.Count(r.out, "The backup of web1 is waiting: "+longReason+".") != 1 || strings.Contains(r.out, "its turn") {
 		t.Errorf("backup run has the status %d and prints %q, want the whole reason of web1 once, and none for the queue", r.status, r.out)
+	}
+}
+
+func TestPreviewOfATargetLeavesNoKey(t *testing.T) {
+	key := filepath.Join(t.TempDir(), "backup.key")
+	for _, verb := range []string{"add", "set"} {
+		newFake(t).run(t, "backup", "target", verb, "nas", "--new-key", key, "--check")
+		if _, err := os.Lstat(key); err == nil {
+			t.Fatalf("backup target %s --check has left its key, so that the command itself is refused", verb)
+		}
 	}
 }

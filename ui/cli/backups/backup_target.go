@@ -200,12 +200,13 @@ func (s *targetSettings) given() (out *apipb.BackupTargetSettings, err error) {
 	return out, err
 }
 
-// settleKey removes a new key that the cluster has refused, so that the command can be repeated. After other errors it may be in use.
+// settleKey removes the new key of a preview, or one that the cluster has refused, so that the command can be repeated. After other
+// errors it may be in use.
 func (s *targetSettings) settleKey(a *kit.App, failure error) {
 	refusals := []connect.Code{connect.CodeInvalidArgument, connect.CodeFailedPrecondition, connect.CodeNotFound, connect.CodePermissionDenied}
 	switch {
 	case s.newKey == "":
-	case failure != nil && slices.Contains(refusals, connect.CodeOf(failure)):
+	case a.Check, failure != nil && slices.Contains(refusals, connect.CodeOf(failure)):
 		_ = os.Remove(s.newKey) // the next attempt names a file that remains
 	default:
 		a.Warn("nothing can be restored without %s. Keep copies of it, away from the nodes.", s.newKey)
