@@ -37,7 +37,13 @@ func isRecorded(call protoreflect.MethodDescriptor, caller access.Caller, reques
 	if effect != apipb.Effect_EFFECT_UNSPECIFIED || caller.Role != access.Root && !caller.IsUser() {
 		return false
 	}
-	return request == nil || !dryrun.IsCheck(request)
+	return request == nil || !dryrun.IsCheck(request) && !readsMigrationSettings(request)
+}
+
+// readsMigrationSettings reports whether a request is a MigrationSet without a setting, which is the only way to read them.
+func readsMigrationSettings(request proto.Message) bool {
+	return proto.Equal(request, &apipb.MigrationSetRequest{}) ||
+		proto.Equal(request, &apipb.MigrationSetRequest{Options: &apipb.MigrationOptions{}})
 }
 
 // recordedCall is a call in progress. A nil one is not recorded.

@@ -10,6 +10,8 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/access/accesspb"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/api/dryrun"
 )
 
 // TestEveryCallIsRecordedOrDeclared checks the option `effect` of each call against who may make it.
@@ -46,6 +48,20 @@ func TestEveryCallIsRecordedOrDeclared(t *testing.T) {
 			if isRecorded(call, access.Caller{Role: access.Root}, nil) != recorded || isRecorded(call, access.Caller{Role: access.Node}, nil) {
 				t.Errorf("%s: want recorded = %v for root, and never for a node that forwards it", call.Name(), recorded)
 			}
+		}
+	}
+}
+
+func TestReadingTheLimitsOfMigrationsIsNotRecorded(t *testing.T) {
+	call := dryrun.CallAt(apipbconnect.ClusterServiceMigrationSetProcedure)
+	for request, want := range map[*apipb.MigrationSetRequest]bool{
+		{}:                                   false,
+		{Options: &apipb.MigrationOptions{}}: false,
+		{Out: new(uint32(0))}:                true,
+		{Options: &apipb.MigrationOptions{Streams: new(uint32(0))}}: true,
+	} {
+		if got := isRecorded(call, access.Caller{Role: access.Root}, request); got != want {
+			t.Errorf("MigrationSet{%v} is recorded: %v, want %v", request, got, want)
 		}
 	}
 }
