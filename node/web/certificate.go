@@ -17,6 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quorate/internal/webcert"
 )
 
@@ -71,9 +73,18 @@ type installedCertificate struct {
 	loaded tls.Certificate
 }
 
-// certificateFor returns the installed certificate if it names a host, and else the cluster's own. So one that is for the wrong
-// names, or has expired, leaves a way in by a node's address.
+// certificateFor returns the configured certificate, which is reread so that a renewal applies immediately. Without one, it returns the
+// installed certificate if that names a host, and else the cluster's own. So one that is for the wrong names, or has expired, leaves a way
+// in by a node's address.
 func (c *Console) certificateFor(host string) (*tls.Certificate, error) {
+	if o := c.configured.Load(); o != nil && o.Certificate != "" {
+		cert, err := webcert.LoadFiles(o.Certificate, o.Key)
+		if err != nil {
+			c.Log.Error("the console has no certificate", zap.Error(err))
+			return nil, err
+		}
+		return &cert, nil
+	}
 	if c.SignIn != nil {
 		if pair := c.SignIn.InstalledCertificate(); pair.Chain != "" {
 			known := c.installed.Load()

@@ -25,6 +25,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/node/options"
 	"quorate/node/users/signin"
 	"quorate/ui/console/i18n"
 	"quorate/ui/console/kit"
@@ -75,9 +76,10 @@ type Console struct {
 	codes  codes
 	ended  ended
 	// alone replaces the cluster's secret while the node is in no cluster.
-	alone     []byte
-	installed atomic.Pointer[installedCertificate]
-	setup     setup
+	alone      []byte
+	installed  atomic.Pointer[installedCertificate]
+	setup      setup
+	configured atomic.Pointer[options.Console] // set by Serve
 }
 
 //go:embed *.html static/*

@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
 
-	"quorate/internal/webcert"
 	"quorate/node/link/listen"
 	"quorate/node/options"
 )
@@ -29,6 +28,7 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 	if o.Off() {
 		return func() {}
 	}
+	c.configured.Store(&o)
 	return listen.Keep(o.Listen, c.Log, func(ctx context.Context, l net.Listener) error {
 		c.Log.Info("serving the web console", zap.Stringer("address", l.Addr()))
 		complaints, err := zap.NewStdLogAt(c.Log, zap.DebugLevel) // any client can trigger these errors
@@ -37,7 +37,7 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 		}
 		conf := &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
-			GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return c.tlsConfig(o, hello) },
+			GetConfigForClient: c.tlsConfig,
 		}
 		s := &http.Server{
 			Handler: c.Handler(), TLSConfig: conf, ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, IdleTimeout: idleTimeout,
@@ -52,22 +52,11 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 	})
 }
 
-// tlsConfig returns the TLS configuration for a connection. It uses the configured certificate, which is
-// reread so that a renewal applies immediately, or else the one for the host. Browsers may present a
-// user certificate.
-func (c *Console) tlsConfig(o options.Console, hello *tls.ClientHelloInfo) (*tls.Config, error) {
+// tlsConfig returns the TLS configuration for a connection. Browsers may present a user certificate.
+func (c *Console) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}
 	if pool := c.Cluster.UserAuthorities(); pool != nil {
 		conf.ClientCAs, conf.ClientAuth = pool, tls.VerifyClientCertIfGiven
-	}
-	if o.Certificate != "" {
-		cert, err := webcert.LoadFiles(o.Certificate, o.Key)
-		if err != nil {
-			c.Log.Error("the console has no certificate", zap.Error(err))
-			return nil, err
-		}
-		conf.Certificates = []tls.Certificate{cert}
-		return conf, nil
 	}
 	host := hello.ServerName
 	if host == "" { // a browser that connects to an IP address sends no server name (RFC 6066, section 3)
