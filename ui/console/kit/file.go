@@ -62,10 +62,13 @@ type Download struct {
 	Data []byte
 }
 
-func (j *job) dropDownload() {
+func (j *job) dropSecrets() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.end.Download = nil
+	if j.end.Secret {
+		j.end.Listing = ""
+	}
 }
 
 func (s *Server) serveDownload(w http.ResponseWriter, r *http.Request, u User) {

@@ -66,6 +66,8 @@ type Outcome struct {
 	// Listing is a text of several lines to read or copy, and Download a file to save. Both are optional.
 	Listing  string
 	Download *Download
+	// Secret means that Listing is a credential. Like a Download, it is only for the session that has started the job, and expires.
+	Secret bool
 	// ShowsPage shows the job's own page even if it was quick, because its link to the VM is the next step.
 	ShowsPage bool
 	// Warnings has what did not go as asked.
@@ -164,8 +166,8 @@ func (s *Server) begin(j *job, u User, do Work) (*job, error) {
 		j.end, j.err = new(end), err
 		j.mu.Unlock()
 		close(j.Done)
-		if end.Download != nil {
-			time.AfterFunc(downloadTime, j.dropDownload)
+		if end.Download != nil || end.Secret {
+			time.AfterFunc(downloadTime, j.dropSecrets)
 		}
 		s.publish(context.Background(), j)
 	}()

@@ -30,7 +30,7 @@ func jobPage(a Request) error {
 	if j.end != nil {
 		v.Outcome = *j.end
 	}
-	if j.asRoot && j.session != a.User.Session {
+	if (j.asRoot || v.Secret) && j.session != a.User.Session {
 		v.Outcome = Outcome{}
 	}
 	a.View = v

@@ -150,7 +150,7 @@ func (s *Server) content(r *http.Request, u User, at *url.URL) (liveParts, error
 	// A form follows only the frame, and has no path. Its RequestURI would be that of the summary.
 	key := u.rightsKey() + lang + " " + at.Path + "?" + at.RawQuery
 	if s.Views[patternOf(at.Path)].Personal {
-		key += " " + u.Name
+		key += " " + u.Session + " " + u.Name // a result may be only for the session that has started its job
 	}
 	s.contents.mu.Lock()
 	maps.DeleteFunc(s.contents.all, func(_ string, x *content) bool {

@@ -59,7 +59,7 @@ var addToken = kit.Wizard{
 			Command: kit.Clusterctl("token add", r.Name).With("--role", grant.Role).With("--tag", grant.Tag).
 				With("--expires", kit.DurationOrEmpty(r.LifetimeMs)).When(r.InstallsUpdates, "--install-updates"),
 			Run: kit.ReportingOn(a.Server.AccountClient(a.User), kit.AccountService.TokenAdd, r, func(res *apipb.TokenAddResponse) kit.Outcome {
-				return kit.Outcome{Text: i18n.Say("Copy the token now: it cannot be shown again."), Listing: res.Secret}
+				return kit.Outcome{Text: i18n.Say("Copy the token now: it cannot be shown again."), Listing: res.Secret, Secret: true}
 			}),
 		}, nil
 	},
