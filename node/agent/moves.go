@@ -381,7 +381,7 @@ func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine,
 		}
 	})
 	out.Done = true
-	out.Result = resultOfFailure(reason)
+	out.Result = ResultOfFailure(reason)
 	out.Reason, out.CodedReason = reason.String(), messagepb.Of(reason)
 	out.Phase = migration.PhaseOver.String()
 	return out
@@ -541,13 +541,13 @@ func (v *moves) result(id uint64, r migrator.Result) {
 		case migration.OutcomeNone:
 			up.Result = "unknown"
 		default:
-			up.Result = resultOfFailure(reason)
+			up.Result = ResultOfFailure(reason)
 		}
 	})
 }
 
-// resultOfFailure returns the result of a migration that has left its VM where it was.
-func resultOfFailure(reason message.Text) string {
+// ResultOfFailure returns the result of a migration that has left its VM where it was.
+func ResultOfFailure(reason message.Text) string {
 	for _, cancelled := range []*message.Entry{catalog.CancelledWithReason, catalog.CancelledByAdministrator, catalog.CancelledInQueue} {
 		if catalog.Contains(reason, cancelled) {
 			return "cancelled"

@@ -16,6 +16,7 @@ import (
 
 	"quorate/migration"
 	migrator "quorate/migration/agent"
+	"quorate/node/agent"
 	"quorate/node/member"
 )
 
@@ -52,7 +53,7 @@ func New(n Node) *Metrics {
 		paused: histogram("move_pause_seconds", "Time for which VMs were paused during live migrations from this node.", .01, .025, .05, .1,
 			.25, .5, 1, 2.5, 10),
 	}
-	for _, result := range []string{completed, failed} { // so that the first migration shows as an increase
+	for _, result := range []string{completed, failed, cancelled} { // so that the first migration shows as an increase
 		m.moves.WithLabelValues(result)
 	}
 	m.registry.MustRegister(m.commits, m.moves, m.took, m.paused, collector{n},
@@ -64,6 +65,7 @@ func New(n Node) *Metrics {
 const (
 	completed = "completed"
 	failed    = "failed"
+	cancelled = "cancelled"
 )
 
 // Committed counts a command of this node that was committed.
@@ -80,7 +82,7 @@ func (m *Metrics) Moved(r migrator.Result) {
 		}
 	case migration.OutcomeNone: // clusterd is stopping, and resumes the migration after its restart
 	default:
-		m.moves.WithLabelValues(failed).Inc()
+		m.moves.WithLabelValues(agent.ResultOfFailure(r.CodedReason.Or(r.Reason))).Inc()
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/zap"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/catalog"
 	"quorate/migration"
 	migrator "quorate/migration/agent"
 	"quorate/node/member"
@@ -170,6 +171,8 @@ func TestMovesAreCounted(t *testing.T) {
 	m := New(apart{})
 	m.Moved(migrator.Result{Outcome: migration.Moved, Total: 3 * time.Second, Pause: 30 * time.Millisecond})
 	m.Moved(migrator.Result{Outcome: migration.Stayed})
+	why := catalog.CancelledByAdministrator.With()
+	m.Moved(migrator.Result{Outcome: migration.Stayed, Reason: why.String(), CodedReason: why})
 	m.Moved(migrator.Result{})
 	all, err := m.registry.Gather()
 	if err != nil {
@@ -183,7 +186,7 @@ func TestMovesAreCounted(t *testing.T) {
 	}
 	for _, want := range []string{
 		`value:"completed"} counter:{value:1`, `value:"failed"} counter:{value:1`, "sample_count:1 sample_sum:3 ",
-		"sample_count:1 sample_sum:0.03 ",
+		"sample_count:1 sample_sum:0.03 ", `value:"cancelled"} counter:{value:1`,
 	} {
 		if !strings.Contains(strings.ReplaceAll(text.String(), "  ", " "), want) {
 			t.Errorf("%s is not in %s", want, text.String())
