@@ -20,6 +20,8 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/internal/catalog"
+	"quorate/internal/rpcerr"
 	"quorate/resources/media"
 	"quorate/resources/vm"
 	"quorate/ui/console/kit"
@@ -176,6 +178,9 @@ func (f *fake) VmMedium(
 func (f *fake) VmClone(
 	_ context.Context, r *connect.Request[apipb.VmCloneRequest],
 ) (*connect.Response[apipb.VmCloneResponse], error) {
+	if r.Msg.NewName == "closed2" {
+		return nil, rpcerr.Refused(catalog.VMVolumeInMaintenance.Err(r.Msg.Name, "Volume1"))
+	}
 	return recordAndReply(f, r.Msg, &apipb.VmCloneResponse{Volume: cmp.Or(r.Msg.Volume, "Volume1")})
 }
 

@@ -285,6 +285,13 @@ func TestSeveralClonesAreNumbered(t *testing.T) {
 	}
 }
 
+func TestRefusalOfOneCloneHasAButton(t *testing.T) {
+	c, s := serve(t, annotatedFake(&fake{plain: true}))
+	b := browser(t, c, s, "anna")
+	result := finish(t, c, b, s.URL, "vm-clone&name="+fakeTemplate, "new-name=closed&count=2")
+	has(t, b, s.URL+result, "which is in maintenance", "do=volume-open", "!csv maintenance off")
+}
+
 func TestChangeOfTheCDReturnsToTheScreen(t *testing.T) {
 	c, s := serve(t, annotatedFake(&fake{plain: true}))
 	b := browser(t, c, s, "anna")

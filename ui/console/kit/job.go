@@ -74,6 +74,8 @@ type Outcome struct {
 	Warnings []message.Text
 	// Partial means that some of several operations have failed. Facts has the result of each.
 	Partial bool
+	// Failures has the error, or nil, for each of Facts. An error replaces the text of its fact.
+	Failures []error
 }
 
 func (o *Outcome) isOneSentence() bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"quorate/ui/console/i18n"
 )
@@ -45,6 +46,7 @@ func jobPage(a Request) error {
 		}
 		a.Health = Health{Sign: "bad", Title: a.T("%s: failed.", a.T(j.Title)), Texts: []string{a.formError(j.err, j.fields)}}
 	default:
+		v.explainFailures(a, j.fields)
 		a.Health = Health{Sign: "well", Title: j.end.Text.In(a.Lang)}
 		if len(j.end.Warnings) > 0 {
 			a.Health.Sign = "risk"
@@ -60,6 +62,22 @@ func jobPage(a Request) error {
 		}
 	}
 	return nil
+}
+
+// explainFailures words the errors of single operations like that of a whole job, with buttons instead of commands.
+func (v *jobView) explainFailures(a Request, fields []Field) {
+	v.Facts = slices.Clone(v.Facts)
+	for i, err := range v.Failures {
+		if err == nil {
+			continue
+		}
+		v.Facts[i].Text = a.T("This has failed: %s", a.formError(err, fields))
+		for _, button := range a.errorButtons(err) {
+			if !slices.Contains(v.Remedies, button) {
+				v.Remedies = append(v.Remedies, button)
+			}
+		}
+	}
 }
 
 // jobButtons returns the button that cancels a job, if that is possible.

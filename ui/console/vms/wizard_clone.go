@@ -115,8 +115,10 @@ func planClones(a kit.Request, in kit.Input, m *vmDetails, names []string) (kit.
 		for i, work := range works {
 			end, err := work(ctx, api, tell)
 			if err != nil {
-				results = append(results, kit.Fact{Name: names[i], Text: a.T("This has failed: %s", err)})
-				return kit.Outcome{Text: i18n.Say("Succeeded: %d of %d.", succeeded, len(names)), Facts: results, Partial: true}, nil
+				return kit.Outcome{
+					Text: i18n.Say("Succeeded: %d of %d.", succeeded, len(names)), Facts: append(results, kit.Fact{Name: names[i]}),
+					Partial: true, Failures: append(make([]error, i), err),
+				}, nil
 			}
 			results = append(results, kit.Fact{Name: names[i], Text: end.Text.In(a.Lang)})
 			if !end.Partial {

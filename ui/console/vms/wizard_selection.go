@@ -97,7 +97,7 @@ func (f selectionForm) prepare(a kit.Request, in kit.Input) (kit.Plan, error) {
 		return kit.Plan{}, err
 	}
 	p.Run = func(ctx context.Context, api kit.Service, tell func(i18n.Phrase)) (kit.Outcome, error) {
-		results := slices.Clone(p.Facts)
+		results, failures := slices.Clone(p.Facts), make([]error, len(p.Facts))
 		var ended, failed atomic.Int64
 		var workers errgroup.Group
 		workers.SetLimit(selectionWorkers)
@@ -113,14 +113,14 @@ func (f selectionForm) prepare(a kit.Request, in kit.Input) (kit.Plan, error) {
 			workers.Go(func() (err error) {
 				if results[i].Text, err = run(); err != nil {
 					failed.Add(1)
-					results[i].Text = a.T("This has failed: %s", err)
+					failures[i] = err
 				}
 				tell(i18n.Say("Finished: %d of %d.", ended.Add(1), count))
 				return err
 			})
 		}
 		if workers.Wait() != nil { // not returned, because the page must show the result of each VM
-			return kit.Outcome{Text: i18n.Say("Failed: %d of %d.", failed.Load(), count), Facts: results, Partial: true}, nil
+			return kit.Outcome{Text: i18n.Say("Failed: %d of %d.", failed.Load(), count), Facts: results, Partial: true, Failures: failures}, nil
 		}
 		return kit.Outcome{Text: i18n.Say("Succeeded: %d of %d.", count, count), Facts: results}, nil
 	}
