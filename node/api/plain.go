@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -38,6 +40,9 @@ const (
 	// The envelope of a message in a stream (Connect Protocol Reference, "Streaming-Response").
 	envelopeSize, endOfStream = 5, 2
 )
+
+var errPanic = connect.NewError(connect.CodeInternal,
+	errors.New("there was an internal error: check the result, and report the error with the log of clusterd on this node"))
 
 // plainResult collects the response to a call in JSON.
 type plainResult struct {
@@ -243,6 +248,13 @@ func (h *API) start(services http.Handler, r *http.Request, call protoreflect.Me
 		defer close(ended)
 		defer cancel()
 		defer context.AfterFunc(m.Ctx, cancel)()
+		defer func() { // net/http recovers only the goroutine of a request, and a panic in this one would stop clusterd
+			if cause := recover(); cause != nil {
+				m.Log.Error("panic in a started call", zap.String("cause", fmt.Sprint(cause)), zap.Stack("stack"))
+				result = &plainResult{call: call, header: http.Header{}}
+				writeError(result, r, errPanic)
+			}
+		}()
 		result = run()
 	}()
 	done := &apipb.TaskInfo{Operation: "call", Detail: string(call.Name()), State: "done"}
