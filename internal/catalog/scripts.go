@@ -22,7 +22,7 @@ var (
 
 	UnknownField      = phrase("unknown-field", "{call} has no field {name:q}: its fields are {fields}")
 	MisspeltField     = phrase("misspelt-field", "{call} has no field {name:q}: the nearest is {nearest:q}")
-	CallNotPlain      = phrase("call-not-plain", "{call} takes a stream of requests: use a client for Connect or gRPC")
+	CallNotPlain      = phrase("call-not-plain", "{call} transfers a stream of data: use a client for Connect or gRPC")
 	TooManyResponses  = phrase("too-many-responses", "the response is too long: narrow the request, and do not follow")
 	DidNotMove        = phrase("did-not-move", "the VM has not moved: {cause}")
 	DrainWasCancelled = phrase("drain-was-cancelled", "the drain of {node} was cancelled")

@@ -166,7 +166,8 @@ func isPlainJSON(r *http.Request) bool {
 func plainCall(
 	ctx context.Context, services http.Handler, r *http.Request, call protoreflect.MethodDescriptor,
 ) (func() *plainResult, error) {
-	if call.IsStreamingClient() {
+	isDownload := call.Output().Name() == "FilePiece" || call.Output().Name() == "LogPiece" // its last message is not its result
+	if call.IsStreamingClient() || isDownload {
 		return nil, rpcerr.Invalid(catalog.CallNotPlain.Err(string(call.Name())))
 	}
 	inner, err := innerRequest(ctx, r, access.Procedure(r.URL.Path), call)

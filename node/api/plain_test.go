@@ -18,6 +18,21 @@ func postJSON(t *testing.T, to http.Handler, path, body string) (status int, tex
 	return w.Code, w.Body.String()
 }
 
+// TestPlainJSONRefusesDownloads checks that no script takes the last piece of a file for the file.
+func TestPlainJSONRefusesDownloads(t *testing.T) {
+	services := newSourceRig(t).h.Services()
+	for _, call := range []string{
+		apipbconnect.ClusterServiceBackupFileGetProcedure, apipbconnect.ClusterServiceBackupExportVmProcedure,
+		apipbconnect.ClusterServiceVmExportProcedure, apipbconnect.ClusterServiceLogCollectProcedure,
+	} {
+		for _, path := range []string{call, access.StartPrefix + call} {
+			if status, text := postJSON(t, services, path, "{}"); status != http.StatusBadRequest || !strings.Contains(text, "Connect or gRPC") {
+				t.Errorf("%s = %d %.200s, want a refusal that names another client", path, status, text)
+			}
+		}
+	}
+}
+
 func TestPanicOfAStartedCallIsItsError(t *testing.T) {
 	starts := newSourceRig(t).h.starts(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("a bug") }))
 	status, text := postJSON(t, starts, access.StartPrefix+apipbconnect.ClusterServiceVmStartProcedure, "{}")

@@ -38,7 +38,8 @@ func openAPI(p *protogen.Plugin, f *protogen.File) error {
 		for _, call := range service.Methods {
 			path := fmt.Sprintf("/%s/%s", service.Desc.FullName(), call.Desc.Name())
 			who := proto.GetExtension(call.Desc.Options(), accesspb.E_Allow).(*accesspb.Callers)
-			if call.Desc.IsStreamingClient() || !who.Reader && !who.Operator && !who.Administrator && call.Desc.Name() != "UpdateRun" {
+			isPlain := !call.Desc.IsStreamingClient() && call.Desc.Output().Name() != "FilePiece"
+			if !isPlain || !who.Reader && !who.Operator && !who.Administrator && call.Desc.Name() != "UpdateRun" {
 				delete(paths, path)
 			} else {
 				adapt(paths[path].(object)["post"].(object), call)

@@ -193,7 +193,8 @@ func openAPIDescribesTheResponses(t *testing.T, c *Cluster, admin script) {
 	}
 	checked := 0
 	for _, r := range allRPCs(c.Nodes[0].Root()) {
-		if who := r.allowed(); r.IsStreamingClient() || !who.Reader && !who.Operator && !who.Administrator {
+		if who := r.allowed(); r.IsStreamingClient() || r.Output().Name() == "FilePiece" ||
+			!who.Reader && !who.Operator && !who.Administrator {
 			continue
 		}
 		path := "/" + string(r.Parent().FullName()) + "/" + string(r.Name())
