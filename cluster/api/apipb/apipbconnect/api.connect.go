@@ -1118,7 +1118,7 @@ type AccountServiceClient interface {
 	TokenAdd(context.Context, *connect.Request[apipb.TokenAddRequest]) (*connect.Response[apipb.TokenAddResponse], error)
 	// TokenList returns the tokens without their secrets, also those that have expired.
 	TokenList(context.Context, *connect.Request[apipb.TokenListRequest]) (*connect.Response[apipb.TokenListResponse], error)
-	// TokenRevoke deletes a token. Its calls in progress end.
+	// TokenRevoke deletes a token. Its streams end, but what it has begun may continue.
 	TokenRevoke(context.Context, *connect.Request[apipb.TokenRevokeRequest]) (*connect.Response[apipb.TokenListResponse], error)
 	// AccountList lists the local users, and the users of directories who have signed in.
 	AccountList(context.Context, *connect.Request[apipb.AccountListRequest]) (*connect.Response[apipb.AccountListResponse], error)
@@ -1449,7 +1449,7 @@ type AccountServiceHandler interface {
 	TokenAdd(context.Context, *connect.Request[apipb.TokenAddRequest]) (*connect.Response[apipb.TokenAddResponse], error)
 	// TokenList returns the tokens without their secrets, also those that have expired.
 	TokenList(context.Context, *connect.Request[apipb.TokenListRequest]) (*connect.Response[apipb.TokenListResponse], error)
-	// TokenRevoke deletes a token. Its calls in progress end.
+	// TokenRevoke deletes a token. Its streams end, but what it has begun may continue.
 	TokenRevoke(context.Context, *connect.Request[apipb.TokenRevokeRequest]) (*connect.Response[apipb.TokenListResponse], error)
 	// AccountList lists the local users, and the users of directories who have signed in.
 	AccountList(context.Context, *connect.Request[apipb.AccountListRequest]) (*connect.Response[apipb.AccountListResponse], error)
