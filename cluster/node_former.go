@@ -17,7 +17,8 @@ func (d *Database) rememberNode(n *pb.Node) {
 	if FormatOf(d.s) < OutsideFormat {
 		return
 	}
-	former := &pb.FormerNode{Id: n.Id, Name: n.Name, Site: n.Site, Classes: n.Classes, Power: n.Power, Bridges: map[string]string{}}
+	former := &pb.FormerNode{Id: n.Id, Name: n.Name, Site: n.Site, Classes: n.Classes, FenceAgent: n.Power.GetAgent()}
+	former.Bridges = map[string]string{}
 	for name, v := range d.s.VirtualNetworks {
 		if bridge := v.Nodes[n.Id]; bridge != "" {
 			former.Bridges[name] = bridge
@@ -34,15 +35,15 @@ func FormerNodeNamed(s *pb.State, name string) *pb.FormerNode {
 	return nil
 }
 
-// succeedFormerNode gives a new node all that was set for the removed one with its name. It has another ID, because the keys and the
-// certificate of the old one must stay void.
+// succeedFormerNode gives a new node what was set for the removed one with its name. It has another ID, because the keys and the
+// certificate of the old one must stay void. It gets no fence agent: the old hardware would report "off" while the new one runs.
 func (d *Database) succeedFormerNode(n *pb.Node) {
 	former := FormerNodeNamed(d.s, n.Name)
 	if former == nil {
 		return
 	}
 	d.s.FormerNodes = slices.DeleteFunc(d.s.FormerNodes, func(f *pb.FormerNode) bool { return f == former })
-	n.Site, n.Classes, n.Power = former.Site, former.Classes, former.Power
+	n.Site, n.Classes = former.Site, former.Classes
 	for name, bridge := range former.Bridges {
 		if v := d.s.VirtualNetworks[name]; v != nil && v.Nodes == nil {
 			v.Nodes = map[uint64]string{n.Id: bridge}

@@ -14,6 +14,7 @@ func TestServerTakesThePlaceOfItsNamesake(t *testing.T) {
 	s.Groups["sql"].Policy = &pb.GroupPolicy{Preferred: []uint64{2}, Possible: []uint64{2}}
 	s.VirtualNetworks = map[string]*pb.VirtualNetwork{"LAN": {Name: "LAN", Bridge: "br0", Nodes: map[uint64]string{2: "br7"}}}
 	s.Nodes[2].Site, s.Nodes[2].Classes = "cellar", []string{"fast"}
+	s.Nodes[2].Power = &pb.PowerSwitch{Agent: "fence_ipmilan"}
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
@@ -31,6 +32,9 @@ func TestServerTakesThePlaceOfItsNamesake(t *testing.T) {
 	if n.Site != "cellar" || len(n.Classes) != 1 || s.VirtualNetworks["LAN"].Nodes[3] != "br7" || len(s.FormerNodes) > 0 ||
 		!slices.Equal(slices.Concat(policy.Preferred, policy.Possible), []uint64{3, 3}) {
 		t.Errorf("the new node is %v, with the policy %v and the networks %v; want all of the old one", n, policy, s.VirtualNetworks)
+	}
+	if n.Power != nil {
+		t.Errorf("the new node has the fence agent %v, want none, since that of the old one may control other hardware", n.Power)
 	}
 }
 

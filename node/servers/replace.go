@@ -55,8 +55,8 @@ func tellSuccession(m *member.Member, name string, tell member.Teller) {
 		return
 	}
 	tell.Say("node", "%s takes the place of the old %s: its site, classes and bridges, and its role in policies", name, former.Name)
-	if former.Power != nil {
-		tell.Warn("fence", "%s keeps the fence agent %s: if it is other hardware, give the new address with `clusterctl fence set`",
-			name, former.Power.Agent)
+	if former.FenceAgent != "" {
+		tell.Warn("fence", "the old %s had the fence agent %s, which may control other hardware: set it again with `clusterctl fence set`",
+			former.Name, former.FenceAgent)
 	}
 }

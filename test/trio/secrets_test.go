@@ -108,25 +108,10 @@ func installTalkativePrograms(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// plantFormerNode adds a server that never starts, and evicts it.
-func plantFormerNode(t *testing.T, n *Node) {
-	m, err := n.clusterd.Joined()
-	if err != nil {
-		t.Fatal(err)
-	}
-	power := &pb.PowerSwitch{Agent: "fence_talkative", Options: map[string]string{"passwd": "marker-of-a-former-node"}}
-	add := &pb.NodeAdd{Node: &pb.Node{Name: "former", Facts: &pb.NodeFacts{Format: cluster.Format}, Power: power}}
-	if _, err := m.Propose(t.Context(), &pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: add}}); err != nil {
-		t.Fatal(err)
-	}
-	mustCall(t, n, &apipb.NodeRemoveRequest{Node: "former"})
-}
-
 // plantSecrets restores most secrets from a settings backup, which asks no outside service whether they are right.
 func plantSecrets(t *testing.T, c *Cluster) {
 	n := c.Nodes[0]
 	addUserWithSecondFactor(t, c, "anna")
-	plantFormerNode(t, n)
 	saved := settingsbackup.Of(storedState(t, n), time.Now(), true)
 	s := saved.State
 	s.Cluster.Id = "of a lost cluster" // a cluster does not take directories and peers from its own backup
