@@ -149,65 +149,50 @@ func (o Options) machine(ctx context.Context, t *testing.T) (*exec.Cmd, []*wire.
 		return nil, nil, err
 	}
 	initrd := filepath.Join(t.TempDir(), "initrd")
-	if err := o.initrd(ctx, kernel, initrd); err != nil {
+	content, err := o.content(ctx, initrd+".test")
+	if err != nil {
+		return nil, nil, err
+	}
+	cmd, err := kernel.Command(ctx, initrd, o.MemoryMiB, content)
+	if err != nil {
 		return nil, nil, err
 	}
 	_, portal := tgttest.Start(t, tgt.Options{IQN: iqn, LUNs: []tgt.LUN{{Number: 1, Name: "B", Size: o.Size, ID: "b1", Serial: "B0001"}}})
-	args := append(kernel.Args(initrd, o.MemoryMiB), "-device", "virtio-scsi-pci,id=s")
+	cmd.Args = append(cmd.Args, "-device", "virtio-scsi-pci,id=s")
 	var wires []*wire.Wire
 	for n := range o.Paths {
 		w := wire.To(t, portal)
 		wires = append(wires, w)
-		args = append(args,
+		cmd.Args = append(cmd.Args,
 			"-drive",
 			fmt.Sprintf(
 				"if=none,format=raw,cache=none,id=d%d,file.driver=iscsi,file.transport=tcp,file.portal=%s,"+
 					"file.target=%s,file.lun=1,file.initiator-name=iqn.2026-11.test.quorate:%d", n, w.Addr(), iqn, n),
 			"-device", fmt.Sprintf("scsi-block,bus=s.0,scsi-id=%d,share-rw=on,drive=d%d", n, n))
 	}
-	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", args...)
 	cmd.Env = append(os.Environ(), "QEMU_MODULE_DIR="+filepath.Join(extra, "usr/lib/x86_64-linux-gnu/qemu"))
 	return cmd, wires, nil
 }
 
-// initrd builds a RAM disk with the calling test's binary, compiled without cgo.
-func (o Options) initrd(ctx context.Context, kernel minivm.Kernel, path string) error {
-	program := path + ".test"
+// content returns the RAM disk with the calling test's binary, which it compiles to the path program, without cgo.
+func (o Options) content(ctx context.Context, program string) (minivm.Initrd, error) {
 	build := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, ".")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the test: %w: %s", err, out)
+		return minivm.Initrd{}, fmt.Errorf("build the test: %w: %s", err, out)
 	}
-	files := map[string][]byte{}
-	put := func(name, from string) (err error) {
-		files[name], err = os.ReadFile(from)
-		return err
-	}
-	if err := put("bin/inside.test", program); err != nil {
-		return err
-	}
+	var files minivm.Files
+	errs := []error{files.Put("bin/inside.test", program)}
 	for _, p := range o.Programs {
 		from, err := exec.LookPath(p)
-		if err != nil {
-			return err
+		if err == nil {
+			err = files.Put("bin/"+p, from)
 		}
-		libraries, err := exec.CommandContext(ctx, "ldd", from).Output()
-		if err != nil {
-			return fmt.Errorf("ldd %s: %w", from, err)
-		}
-		err = put("bin/"+p, from)
-		for word := range strings.FieldsSeq(string(libraries)) {
-			if after, ok := strings.CutPrefix(word, "/"); ok {
-				err = errors.Join(err, put(after, word))
-			}
-		}
-		if err != nil {
-			return err
-		}
+		errs = append(errs, err)
 	}
-	return kernel.Write(path, minivm.Initrd{
+	return minivm.Initrd{
 		Modules: append([]string{"virtio_pci", "virtio_scsi", "sd_mod", "crc32c_generic", "crct10dif_generic"}, o.Modules...),
-		Files:   files,
+		Files:   files.All,
 		Script:  "ip link set lo up; " + insideEnv + "=1 /bin/inside.test -test.run '^" + o.Test + "$' -test.v -test.timeout " + o.Limit.String(),
-	})
+	}, errors.Join(errs...)
 }
