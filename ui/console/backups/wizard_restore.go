@@ -237,7 +237,7 @@ func checkReplace(a kit.Request, in kit.Input) (kit.Plan, error) {
 		p.Previews = append(p.Previews, kit.Calling(kit.Service.VmStop, &apipb.VmStopRequest{Name: g.Name, Hard: true}, i18n.Phrase{}))
 		p.Command = kit.Clusterctl("vm stop --hard", g.Name).Then(p.Command)
 		if early == nil {
-			p.Command = p.Command.Then(kit.Clusterctl("vm start", g.Name))
+			p.Command = pointCommand("verify", point).Then(p.Command).Then(kit.Clusterctl("vm start", g.Name))
 		}
 	}
 	p.Run = func(ctx context.Context, api kit.Service, tell func(i18n.Phrase)) (kit.Outcome, error) {
