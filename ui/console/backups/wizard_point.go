@@ -33,9 +33,9 @@ var verifyPoint = kit.Wizard{
 		if err != nil {
 			return p, err
 		}
-		r := &apipb.BackupVerifyRequest{Point: chosenPoint(in), Key: in.Secret("key"), Boot: in.Ticked("boot")}
+		r := &apipb.BackupVerifyRequest{Point: chosenPoint(in), Boot: in.Ticked("boot")}
 		if r.Boot {
-			r.ConsoleText = in.Get("expect")
+			r.Key, r.ConsoleText = in.Secret("key"), in.Get("expect")
 		}
 		p.Title = a.T("Verify this backup of %s?", point.Machine)
 		point.Encrypted = point.Encrypted && r.Boot // only then does the command need the key
