@@ -100,15 +100,15 @@ var protectTarget = kit.Wizard{
 			return kit.Plan{}, err
 		}
 		set, flags := &apipb.BackupTargetSettings{}, kit.Command{}
-		if keys := in.Lines("encrypt-to"); !slices.Equal(keys, t.EncryptTo) {
+		switch keys := in.Lines("encrypt-to"); {
+		case in.Ticked("saved-key"): // its file is pasted only in the last step, so the command has a placeholder
+			flags = flags.WithList("--encrypt-to", append(keys, "PUBLIC-KEY"), "")
+		case !slices.Equal(keys, t.EncryptTo):
 			set.EncryptTo = keys
 			if len(keys) == 0 {
 				set.EncryptTo = []string{"none"}
 			}
 			flags = flags.WithList("--encrypt-to", keys, "none")
-		}
-		if in.Ticked("saved-key") {
-			flags = flags.WithFile("--new-key", true)
 		}
 		if on := in.Ticked("unencrypted"); on != t.Unencrypted {
 			set.Unencrypted, flags = &on, flags.WithSwitch("--unencrypted", on)
