@@ -120,6 +120,9 @@ var protectTarget = kit.Wizard{
 			set.AppendOnly, flags = &on, flags.WithSwitch("--append-only", on)
 		}
 		if in.Get("archive")+in.Get("s3-endpoint")+in.Get("s3-region")+in.Get("s3-access-key") != "" {
+			if in.Get("archive") == "" { // the settings of a bucket are replaced together
+				return kit.Plan{}, kit.AtField("archive", i18n.Fault("%s: this field is required.", a.T("Bucket")))
+			}
 			s3 := &apipb.BackupArchive{
 				Url: in.Get("archive"), Endpoint: in.Get("s3-endpoint"), Region: in.Get("s3-region"), AccessKey: in.Get("s3-access-key"),
 				SecretKey: in.Secret("secret"),
