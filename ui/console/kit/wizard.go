@@ -58,7 +58,8 @@ type Plan struct {
 	Command Command
 	Run     Work
 	// Previews replaces Run in the preview, which ends a work at its first change. It has the steps that matter, each of which must be
-	// possible now. An empty list is for a work that changes something without the API.
+	// possible now. An empty list is for a work that a preview would really do: one that changes something without the API, or a test
+	// whose calls only read.
 	Previews []Work
 
 	effects []*apipb.EffectInfo

@@ -161,6 +161,7 @@ var lookUpUser = kit.Wizard{
 		r := &apipb.DirectoryLookupRequest{Directory: in.Get("name"), User: in.Get("user")}
 		return kit.Plan{
 			Title: a.T("The roles of %s", r.User), Command: kit.Clusterctl("directory lookup", r.Directory, r.User),
+			Previews: []kit.Work{},
 			Run: kit.ReportingOn(a.Server.AccountClient(a.User), kit.AccountService.DirectoryLookup, r,
 				func(u *apipb.DirectoryLookupResponse) kit.Outcome {
 					end := kit.Outcome{Text: i18n.Say("%s can sign in.", u.User), Listing: groupListing(u), Facts: []kit.Fact{

@@ -112,6 +112,7 @@ var checkDirectory = kit.Wizard{
 		accounts := a.Server.AccountClient(a.User)
 		return kit.Plan{
 			Title: a.T("Test the directory %s?", name), Command: kit.Clusterctl("directory check", name),
+			Previews: []kit.Work{},
 			Run: func(ctx context.Context, _ kit.Service, _ func(i18n.Phrase)) (kit.Outcome, error) {
 				res, err := accounts.DirectoryCheck(ctx, connect.NewRequest(&apipb.DirectoryCheckRequest{Directory: name}))
 				if err != nil {
