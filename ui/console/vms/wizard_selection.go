@@ -135,7 +135,8 @@ var startSelectedVMs = selectionForm{
 	title: "Start VMs", intro: "VMs that are not off are skipped.",
 	fields: func(a kit.Request) ([]kit.Field, error) {
 		return []kit.Field{
-			vmstart.Field(a.Page, true), kit.Tick(kit.Field{Name: "anyway", Label: "Also start VMs for which no node has capacity"}, false),
+			vmstart.Field(a.Page, true),
+			kit.Tick(kit.Field{Name: "anyway", Flag: "overcommit", Label: "Also start VMs for which no node has capacity"}, false),
 		}, nil
 	},
 	step: func(a kit.Request, in kit.Input, g *apipb.GroupInfo) (vmStep, error) {
