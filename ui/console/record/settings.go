@@ -126,8 +126,11 @@ var setSyslog = kit.Wizard{
 	},
 	Prepare: func(a kit.Request, in kit.Input) (kit.Plan, error) {
 		r := &apipb.SyslogSetRequest{Server: in.Get("server"), Key: in.Secret("key"), Force: in.Ticked("force")}
-		if in.Get("fingerprint") != "" {
-			r.Fingerprint = new(in.Get("fingerprint"))
+		fingerprint := in.Get("fingerprint")
+		if strings.EqualFold(fingerprint, "none") {
+			r.Fingerprint = new("")
+		} else if fingerprint != "" {
+			r.Fingerprint = &fingerprint
 		}
 		var caFlag, certificateFlag kit.Command
 		r.Ca, caFlag = certificatesOf(in.Get("ca"), "--ca-file")
@@ -135,7 +138,7 @@ var setSyslog = kit.Wizard{
 		service := recordClient(a.Server, a.User)
 		return kit.Plan{
 			Title: a.T("Send the record to %s?", r.Server),
-			Command: kit.Clusterctl("record syslog set", r.Server).And(caFlag).With("--fingerprint", r.GetFingerprint()).And(certificateFlag).
+			Command: kit.Clusterctl("record syslog set", r.Server).And(caFlag).With("--fingerprint", fingerprint).And(certificateFlag).
 				WithFile("--key-file", r.Key != "").When(r.Force, "--force"),
 			Run: func(ctx context.Context, _ kit.Service, _ func(i18n.Phrase)) (kit.Outcome, error) {
 				_, err := service.SyslogSet(ctx, connect.NewRequest(r))
