@@ -192,6 +192,7 @@ func (c *cmdEstateSet) run(ctx context.Context, cl *client.Client, args []string
 	const mebibyte = 1 << 20
 	c.choice.Vm = args[1]
 	c.choice.MemoryMib = (int64(c.memory) + mebibyte - 1) / mebibyte
+	c.choice.WithoutDisks = slices.DeleteFunc(c.choice.WithoutDisks, func(file string) bool { return file == "" })
 	r := &apipb.EstateChooseRequest{Source: args[0], Choice: &c.choice}
 	fields := []string{
 		"name", "volume", "order", "memory_mib", "cpus", "os", "discard_state", "new_identity", "accept", "ignore", "without_disks",

@@ -122,7 +122,8 @@ var decide = kit.Wizard{
 			Command: kit.Clusterctl("estate set", in.Get("source"), c.Vm).WithValue("--name", c.Name).WithValue("--volume", c.Volume).
 				With("--order", fmt.Sprint(c.Order)).With("--memory", memory).With("--cpus", fmt.Sprint(c.Cpus)).WithValue("--os", c.Os).
 				WithSwitch("--discard-state", c.DiscardState).WithSwitch("--new-identity", c.NewIdentity).WithSwitch("--accept", c.Accept).
-				WithSwitch("--ignore", c.Ignore).WithEach("--without-disk", c.WithoutDisks),
+				WithSwitch("--ignore", c.Ignore).WithEach("--without-disk", c.WithoutDisks).
+				When(len(c.WithoutDisks) == 0, "--without-disk", "''"), // without the flag, an earlier list would stay
 			Run: storing(a, &apipb.EstateChooseRequest{Source: in.Get("source"), Choice: c}),
 		}
 		if len(m.GetNotTakenOver()) > 0 {
