@@ -34,7 +34,7 @@ func (c *cmdVMScreenshot) Command() *cobra.Command {
 
 func (c *cmdVMScreenshot) run(ctx context.Context, cl *client.Client, args []string) error {
 	res, err := cl.Cluster.VmScreenshot(ctx, connect.NewRequest(&apipb.VmScreenshotRequest{Name: args[0]}))
-	if err != nil {
+	if err != nil || c.app.Check { // the call only reads, so a preview does not stop at it
 		return err
 	}
 	if err := os.WriteFile(args[1], res.Msg.Png, 0o600); err != nil { // the screenshot may show a secret
