@@ -72,7 +72,7 @@ func TestScreenInABrowser(t *testing.T) {
 	line(greeting)
 
 	b.Run(`window.notReloaded = true; ""`)
-	b.Press("Reset…")
+	b.Run(`document.querySelector("form[data-name='vm-reset-'] button").click(); ""`) // Press would wait for another page
 	b.Sees("Reset vWS08-SQL01?")
 	b.Run(`document.querySelector(".ask .first").click(); ""`)
 	b.Sees("vWS08-SQL01 was told to reset.")
