@@ -507,12 +507,33 @@ func TestFormsShowTheirOwnCommands(t *testing.T) {
 }
 
 var (
-	buttonForm  = regexp.MustCompile(`(?s)<form method="post" action="/do".*?</form>`)
+	buttonForm  = regexp.MustCompile(`(?s)<form (?:method="post" action="/do"|method="get" action="/wizard" data-name).*?</form>`)
 	buttonTitle = regexp.MustCompile(`title="([^"]*)"`)
 	firstChoice = regexp.MustCompile(`<option[^>]*>([^<]*)`)
 	anyLink     = regexp.MustCompile(`href="(/[a-z-]*(?:\?[^"#]*)?)["#]`)
 	shownCode   = regexp.MustCompile(`<code>(clusterctl [^<]*)</code>`)
 )
+
+// press compares a button with the command in its tooltip. If the button leads to a confirmation, that must show the same command.
+func (d *desk) press(form url.Values, command string) {
+	d.t.Helper()
+	what := "the button " + form.Get("act")
+	d.restart(0)
+	if !form.Has("do") {
+		send(d.t, d.browser, d.url+"/do", form)
+		d.compare(what, command, form)
+		return
+	}
+	_, page := read(d.t, d.browser, d.url+"/wizard?"+form.Encode())
+	if changes := d.restart(0); len(changes) > 0 {
+		d.t.Errorf("%s has asked for %q before it was confirmed", what, changes)
+	}
+	if refusal := d.submit(what, untouchedForm(page)); refusal != "" {
+		d.t.Errorf("%s is refused: %s", what, faultTag.FindString(refusal))
+	} else if d.shown != command {
+		d.t.Errorf("%s shows %s, and its confirmation %s", what, command, d.shown)
+	}
+}
 
 // TestPagesShowTheirOwnCommands follows all links. It presses each button, and checks every other command that a page names.
 func TestPagesShowTheirOwnCommands(t *testing.T) {
@@ -538,16 +559,14 @@ func TestPagesShowTheirOwnCommands(t *testing.T) {
 		}
 		for _, button := range buttonForm.FindAllString(page, -1) {
 			form, command := formOf(t, button, "action="), html.UnescapeString(buttonTitle.FindStringSubmatch(button)[1])
-			if !isNew("button " + command) {
+			if !isNew("button " + form.Get("act") + " " + command) {
 				continue
 			}
 			if m := firstChoice.FindStringSubmatch(button); m != nil {
 				form.Set("to", m[1])
 			}
 			pressed[form.Get("act")] = true
-			d.restart(0)
-			send(t, d.browser, d.url+"/do", form)
-			d.compare("the button "+form.Get("act"), command, form)
+			d.press(form, command)
 		}
 		for _, m := range shownCode.FindAllStringSubmatch(page, -1) {
 			if command := html.UnescapeString(m[1]); isNew(command) {
