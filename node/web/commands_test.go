@@ -32,6 +32,7 @@ import (
 	"quorate/cluster/access/accesspb"
 	"quorate/cluster/api/apipb"
 	"quorate/internal/shell"
+	"quorate/protection/backupkey"
 	"quorate/test/kit/skip"
 	"quorate/ui/console/kit"
 )
@@ -51,7 +52,7 @@ type changeLog struct {
 var reads = []protoreflect.Name{
 	"RehearsalList", "RehearsalShow", "EstateShow", "EstateList", "EstateCheck", "EstateRequests",
 	"AccountList", "CheckpointRevertCheck", "ConfigList", "DirectoryList", "SanDiscover", "SignInPolicyShow", "UploadList", "VmCreateProgress",
-	"ReplicaFailoverCheck", "NetworkPlanCheck",
+	"ReplicaFailoverCheck", "NetworkPlanCheck", "TokenList",
 }
 
 // dryRunFields lists the fields of a request that make it change nothing.
@@ -261,14 +262,14 @@ const shellPrologue = `clusterctl() {
 // run runs a shown command, and returns its output. All secrets of a form are the same, so one file serves every placeholder.
 func (d *desk) run(command string, form url.Values) (string, error) {
 	secret := cmp.Or(form.Get("key"), form.Get("password"), form.Get("peer-password"), form.Get("token"), form.Get("user-data"),
-		form.Get("secret"), form.Get("certificate"), form.Get("ca"), form.Get("file"))
+		form.Get("secret"), form.Get("certificate"), form.Get("ca"), form.Get("file"), form.Get("unattend"))
 	for name, content := range map[string]string{"FILE": secret, "KEYS-FILE": form.Get("ssh-keys")} {
 		if err := os.WriteFile(filepath.Join(d.dir, name), []byte(content), 0o600); err != nil {
 			d.t.Fatal(err)
 		}
 	}
 	command = strings.NewReplacer(" URL", " "+shell.Quote(form.Get("url")), "=VALUE", "="+shell.Quote(cmp.Or(form.Get("setting-key"), secret)),
-		" CODE", " "+shell.Quote(form.Get("code")), " LINE", " "+shell.Quote(form.Get("line")),
+		" CODE", " "+shell.Quote(form.Get("code")), " LINE", " "+shell.Quote(form.Get("line")), "PUBLIC-KEY", samplePublicKey,
 		" NODE", " "+cmp.Or(form.Get("to"), "NODE")).Replace(command)
 	ctx, cancel := context.WithTimeout(d.t.Context(), time.Minute)
 	defer cancel()
@@ -290,6 +291,10 @@ func (d *desk) compare(what, command string, form url.Values) {
 		}
 		return
 	}
+	if form.Get("do") == "backup-key" {
+		d.compareKeys(what, command, form, want)
+		return
+	}
 	if len(want) == 0 {
 		d.t.Errorf("%s has asked for no change, so its command cannot be compared: %s", what, command)
 		return
@@ -305,6 +310,25 @@ func (d *desk) compare(what, command string, form url.Values) {
 	if !slices.Equal(got, want) {
 		d.t.Errorf("%s shows\n\t%s\nwhich sends\n\t%s\ninstead of\n\t%s\nand ends with %v: %s", what, command, strings.Join(got, "\n\t"),
 			strings.Join(want, "\n\t"), err, out)
+	}
+}
+
+// compareKeys checks that a form and its command each give the user a key file, and ask the cluster for no change.
+func (d *desk) compareKeys(what, command string, form url.Values, changes []string) {
+	d.t.Helper()
+	out, err := d.run(command, form)
+	if changes = append(changes, d.restart(0)...); err != nil || len(changes) > 0 {
+		d.t.Errorf("%s and its command have asked for %q, and %s ends with %v: %s", what, changes, command, err, out)
+	}
+	written, err := os.ReadFile(filepath.Join(d.dir, "backup.key"))
+	if err != nil {
+		d.t.Fatalf("%s has not written its key: %v", command, err)
+	}
+	_, downloaded := read(d.t, d.browser, d.url+"/job/file?id="+form.Get("form"))
+	for source, file := range map[string]string{what: downloaded, command: string(written)} {
+		if keys, err := backupkey.PublicOf(file); len(keys) != 1 {
+			d.t.Errorf("%s gives a file with %d keys (%v), want one key", source, len(keys), err)
+		}
 	}
 }
 
@@ -494,6 +518,10 @@ func TestFormsShowTheirOwnCommands(t *testing.T) {
 				t.Fatal("the form is not tried: add a use of it to moreForms")
 			}
 			d, varied := newDesk(t, program), map[string]bool{}
+			if state := statesOfForms[name]; state != nil {
+				d.fake.change(state)
+				d.changes++ // so that restart keeps it
+			}
 			for _, use := range uses {
 				d.tryForm(use, varied)
 			}

@@ -1,8 +1,13 @@
 package web
 
 import (
+	"encoding/pem"
+	"net/url"
 	"slices"
 	"strings"
+
+	"quorate/cluster/api/apipb"
+	"quorate/protection/backupkey"
 )
 
 // moreForms has a use of each form that no table of expected requests has, and uses that make further fields count. Each is the
@@ -12,6 +17,7 @@ var moreForms = [][2]string{
 	{"vm-virtio-restart&name=vWS08-SQL01", ""},
 	{"vm-virtio-cancel&name=vWS08-SQL01", ""},
 	{"restore&name=vWS08-DC01&point=p3&target=nas", ""},
+	{"restore&name=vWS08-DC01&point=p1&target=nas", ""},
 	{"restore&name=vWS08-WEB01&point=p1&target=nas", "start=yes"},
 	{"quorum", ""},
 	{"quorum", "mode=node-and-share-majority&share=/mnt/witness"},
@@ -76,7 +82,8 @@ var moreForms = [][2]string{
 	{"peer-add", "line=a-line"},
 	{"target-add", `directory=\\nas\backup&user=CORP\anna&password=hush`},
 	{"target-login&target=nas", "user=anna"},
-	{"target-protect&target=nas", "hold=40d&archive=s3://bucket"},
+	{"target-protect&target=nas", "hold=40d&archive=s3://bucket&key=" + url.QueryEscape(sampleBackupKey)},
+	{"target-protect&target=nas", "encrypt-to=age1other&saved-key=yes&key=" + url.QueryEscape(sampleBackupKey)},
 	{"directory-ldap", "as=corp2&server=dc1&bind-user=quorate@corp.example&secret=hush"},
 	{"directory-oidc&name=entra", "client-id=app&issuer=https://id.example"},
 	{"directory-grant&name=corp", "group=VM Operators"},
@@ -104,6 +111,17 @@ var moreForms = [][2]string{
 	{"user-second-factor&name=rita", ""},
 	{"sign-in-policy", ""},
 	{"directory-check", ""},
+	{"syslog-set", "server=logs&fingerprint=none"},
+	{"point-undo&name=vWS08-DC01&point=p3&target=nas", ""},
+	{"backup-key", ""},
+	{"drill", ""},
+	{"drill-schedule", "every=28d"},
+	{"token", "name=zabbix"},
+	{"token-revoke&name=zabbix", ""},
+	{"volume-local", "confirm=erase"},
+	{"volume-mirror&name=Volume1", "confirm=erase"},
+	{"grow", "portal=192.0.2.20&address=192.0.2.7&code=ABCD-EFGH-IJKL"},
+	{"confirm&act=task-off&on=vWS08-DC01&to=9", ""}, // TestPagesShowTheirOwnCommands confirms every such button
 
 	{"machine", "name=shop&network=Clients&address=192.0.2.10/24"},
 	{"machine", "name=shop&start=&protect="},
@@ -137,6 +155,15 @@ var moreForms = [][2]string{
 	{"vms-migrate&vm=vWS08-DC01&vm=vWS08-WEB01", ""},
 	{"vms-backup&vm=vWS08-DC01&vm=vWS08-WEB01", ""},
 	{"vms-tag&vm=vWS08-DC01&vm=Бухгалтерия-1С", "remove=finance"},
+}
+
+// statesOfForms has the state of the cluster for the forms that withEveryState does not suit.
+var statesOfForms = map[string]func(*apipb.StatusResponse){"grow": asSingleServer, "volume-mirror": asSingleServer}
+
+// asSingleServer leaves one node without a SAN, which has a volume on its own disks.
+func asSingleServer(s *apipb.StatusResponse) {
+	s.Nodes, s.Volumes, s.Disks = s.Nodes[:1], s.Volumes[:1], nil
+	s.Volumes[0].LocalNode = s.Nodes[0].Name
 }
 
 // usesOf returns all uses of a wizard in the tables of the tests.
@@ -176,5 +203,20 @@ func samplesOf(field string) []string {
 	return []string{"it's two", "other", "3", "3 GiB", "50 GiB", "36h", "50%", "2 MiB/s"}
 }
 
-// sampleCertificate has only the form of one, since the fake cluster does not read it.
-const sampleCertificate = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"
+// sampleCertificate is a real one, because clusterctl parses it.
+var sampleCertificate = func() string {
+	c, err := certificate(secret, "logs.example")
+	if err != nil {
+		panic(err)
+	}
+	return strings.TrimSpace(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Certificate[0]})))
+}()
+
+// sampleBackupKey is a real key file, because the console derives the public key from it. Its comment marks it as a secret.
+var sampleBackupKey, samplePublicKey = func() (file, public string) {
+	file, public, err := backupkey.New()
+	if err != nil {
+		panic(err)
+	}
+	return "# hush\n" + file, public
+}()

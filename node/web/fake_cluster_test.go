@@ -40,6 +40,8 @@ var fixedResponses = map[protoreflect.Name]string{
 	"ImageUploadShow": `id: "A" image {id: "1f" version: TEXT built_ms: WHEN}`,
 	"BootDiskList": `disks {path: "/dev/sda" state: "in sync"} disks {path: "/dev/sdb" state: "in sync" model: TEXT}
 		others {path: "/dev/sdc" serial: "LUN1" san: true} others {path: "/dev/sdd" model: TEXT serial: "it's new" proposed: true}`,
+	"LocalDiskList": `disks {path: "/dev/sdd" model: TEXT serial: "it's new" proposed: true}
+		disks {path: "/dev/sde" serial: "E1" proposed: true} disks {path: "/dev/sdf" contents: "ext4"}`,
 	"ServerShow": `boot_disks {path: "/dev/sda" state: "in sync" model: TEXT} boot_disks {path: "/dev/sdb" state: "rebuilding" percent: 40}
 		uptime_ms: 90000000 vendor: TEXT model: "R650" os: "Debian" initiator: "iqn.2011-08.example:s1" wwpns: "21:00:00:24"
 		nics {name: "eno1" mac: "52:54:00:00:00:01" driver: TEXT master: "bond0" up: true speed_mbit: 10000 mtu: 1500}
@@ -195,6 +197,10 @@ func withPolicies(s *apipb.StatusResponse) {
 		{Name: "ip", Type: "address", State: "online", Settings: map[string]string{"ip": "192.168.100.60"}, Restarts: 1, TimeoutMs: 180_000},
 		{Name: "smb", Type: "service", State: "online", Settings: map[string]string{"unit": "smbd.service"}, Needs: []string{"ip"}, Restarts: 1},
 	}
+}
+
+func (*fake) NodeAdd(_ context.Context, _ *connect.Request[apipb.NodeAddRequest], out *connect.ServerStream[apipb.Progress]) error {
+	return out.Send(&apipb.Progress{Done: true})
 }
 
 func (f *fake) ReplicaFailover(

@@ -212,7 +212,7 @@ func (d *desk) wantFieldOfFlag(form url.Values, field string, flags []string) {
 	if len(flags) != 1 || flags[0] == "no-wait" { // that flag follows from the number of VMs
 		return
 	}
-	page := &kit.Page{Lang: i18n.English, User: kit.User{Name: "anna", Role: access.Administrator}}
+	page := &kit.Page{Lang: i18n.English, Node: d.console.server.Node, User: kit.User{Name: "anna", Role: access.Administrator}}
 	a, err := d.console.server.NewViewRequest(d.t.Context(), page, form)
 	if err != nil {
 		d.t.Fatal(err)
