@@ -259,18 +259,19 @@ const shellPrologue = `clusterctl() {
 }
 `
 
-// run runs a shown command, and returns its output. All secrets of a form are the same, so one file serves every placeholder.
+// run runs a shown command, and returns its output. All secrets of a form are the same, so one file serves their placeholders.
+// A CA certificate has its own file, because a form can have both.
 func (d *desk) run(command string, form url.Values) (string, error) {
 	secret := cmp.Or(form.Get("key"), form.Get("password"), form.Get("peer-password"), form.Get("token"), form.Get("user-data"),
-		form.Get("secret"), form.Get("certificate"), form.Get("ca"), form.Get("file"), form.Get("unattend"))
-	for name, content := range map[string]string{"FILE": secret, "KEYS-FILE": form.Get("ssh-keys")} {
+		form.Get("secret"), form.Get("certificate"), form.Get("file"), form.Get("unattend"))
+	for name, content := range map[string]string{"FILE": secret, "KEYS-FILE": form.Get("ssh-keys"), "CA-FILE": form.Get("ca")} {
 		if err := os.WriteFile(filepath.Join(d.dir, name), []byte(content), 0o600); err != nil {
 			d.t.Fatal(err)
 		}
 	}
 	command = strings.NewReplacer(" URL", " "+shell.Quote(form.Get("url")), "=VALUE", "="+shell.Quote(cmp.Or(form.Get("setting-key"), secret)),
 		" CODE", " "+shell.Quote(form.Get("code")), " LINE", " "+shell.Quote(form.Get("line")), "PUBLIC-KEY", samplePublicKey,
-		" NODE", " "+cmp.Or(form.Get("to"), "NODE")).Replace(command)
+		"--ca-file FILE", "--ca-file CA-FILE", " NODE", " "+cmp.Or(form.Get("to"), "NODE")).Replace(command)
 	ctx, cancel := context.WithTimeout(d.t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", shellPrologue+command)
