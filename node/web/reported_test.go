@@ -190,6 +190,9 @@ var flagWithValue = regexp.MustCompile(` --([a-z][a-z0-9-]*)(=\S+| '[^']*'| [^-\
 
 // changedFlags returns the flags that only one of two commands has, or has with this value.
 func changedFlags(before, after string) []string {
+	if strings.HasPrefix(before, after+"\n") { // a field that only omits the last steps does not stand for their flags
+		return nil
+	}
 	balance := map[[2]string]int{}
 	for command, weight := range map[string]int{"before" + before: 1, "after" + after: -1} {
 		for _, m := range flagWithValue.FindAllStringSubmatch(command, -1) {
