@@ -370,8 +370,10 @@ func freezeByChoice(a *stage.Stage) {
 	}
 
 	refusedWith(a, "leave out --freeze or --memory", "checkpoint", "create", dc, "--freeze", "--memory")
-	for name, flags := range map[string][]string{"frozen": {"--freeze"}, "plain": nil} {
-		a.Must("s1", append([]string{"checkpoint", "create", dc, "--name", name}, flags...)...)
+	for _, c := range []struct{ name, mode, flag string }{{"frozen", "auto", "--freeze"}, {"default", "auto", ""}, {"plain", "never", ""}} {
+		name := c.name
+		a.Must("s1", "vm", "set", dc, "--freeze", c.mode)
+		a.Must("s1", append([]string{"checkpoint", "create", dc, "--name", name}, strings.Fields(c.flag)...)...)
 		a.Must("s1", "vm", "clone", dc, name, "--from-checkpoint", name)
 		out, _ := a.Sh("s1", "dumpe2fs -h /ClusterStorage/"+volume+"/"+name+"/disk0.raw")
 		if !strings.Contains(out, "has_journal") || strings.Contains(out, "needs_recovery") != (name == "plain") {
