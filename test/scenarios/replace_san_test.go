@@ -61,7 +61,7 @@ func fillOldSAN(s *stage.Stage) (far *stage.Stage) {
 		"vm create " + stage.Machine + " --image " + stage.GuestImage() + " --memory 256MiB --iso tools.iso",
 		"vm create gold --disk-size 16MiB --memory 64MiB --iso tools.iso",
 		"vm template gold",
-		"vm create retired --disk-size 16MiB --memory 64MiB",
+		"vm create retired --disk-size 16MiB --memory 64MiB --no-add", // in a healthy cluster, each highly available VM runs
 		"csv add",
 		"vm disk add retired --size 16MiB --volume " + secondVolume,
 		"vm delete retired --yes",
@@ -106,7 +106,7 @@ func checkMovedContents(s *stage.Stage, far *stage.Stage) {
 	iso := fmt.Sprintf(isoOnVolume, "NewVolume")
 	has("the second disk", s.MustSh("s1", "head -c 64 /ClusterStorage/NewVolume/"+stage.Machine+"/disk1.raw"), dataMark)
 	has("the list of QEMU's files", s.MustSh("s2", "ls -l /proc/$(cat /run/quorate/machines/"+stage.Machine+"/qemu.pid)/fd/"), iso)
-	s.Must("s1", "vm", "clone", "gold", "silver")
+	s.Must("s1", "vm", "clone", "gold", "silver", "--no-add")
 	has("the clone of the template", s.Must("s1", "vm", "show", "silver"), iso)
 	s.Must("s1", "trash", "restore", "retired")
 	s.MustSh("s1", "ls /ClusterStorage/NewVolume/retired@*/disk1.raw")
