@@ -279,6 +279,9 @@ func upgradeHardware(s *stage.Stage) {
 	s.Must("s1", "vm", "start", dc)
 	s.Must("s1", "checkpoint", "revert", dc, "--yes")
 	g.expectSame(s, "a migration, a save and a revert with the former hardware", withoutBoot)
+	// The revert has brought back the checkpoint's settings, which have no tablet.
+	expectOutput(s, "clusterctl vm set dc --upgrade-devices", "status")
+	s.Must("s1", "vm", "set", dc, "--upgrade-devices", "--clock", "utc")
 	s.Must("s1", "vm", "stop", dc)
 	s.Must("s1", "vm", "start", dc)
 	g.expectNew(s, dc, "the next start", withBoot)
