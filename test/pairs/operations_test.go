@@ -83,7 +83,10 @@ var operations = map[pb.Operation]operation{
 	pb.Operation_OPERATION_CHECKPOINT_CLONE: {
 		running: true, off: true, needs: fixture{checkpoints: true}, args: "vm clone VM VMxTAG --from-checkpoint old-TAG", done: hasClone,
 	},
-	pb.Operation_OPERATION_CREATE: {args: "vm create VM --image IMAGE --memory 32MiB --volume Volume1 --description made-TAG", done: isMade},
+	// Without --no-add, s1 may become the owner, which would look like the effect of a migration that was refused.
+	pb.Operation_OPERATION_CREATE: {
+		args: "vm create VM --image IMAGE --memory 32MiB --volume Volume1 --description made-TAG --no-add", done: isMade,
+	},
 	pb.Operation_OPERATION_IMPORT: {args: "vm import IMAGE --name VM --memory 32MiB --volume Volume1"},
 	pb.Operation_OPERATION_RENAME: {
 		off: true, unreplicated: true, args: "vm set VM --name VM-TAG",

@@ -225,6 +225,12 @@ func testPair(t *testing.T, first, second pb.Operation) {
 	if c.result.Status == 0 && (second == opRestore || second == pb.Operation_OPERATION_DELETE) {
 		outcomes = outcomes[1:] // the second operation has undone the first
 	}
+	if c.result.Status == 0 && first == pb.Operation_OPERATION_SETTINGS_CHANGE && second == opRevert {
+		if operations[first].done(v, "a") {
+			t.Error("the VM has kept the added NIC, want the settings of the checkpoint")
+		}
+		outcomes = outcomes[1:]
+	}
 	checkOutcomes(t, v, outcomes)
 }
 

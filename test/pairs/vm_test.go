@@ -101,7 +101,8 @@ func (v *vm) info(name string) info {
 	if err := cluster1.Query(v.t.Context(), "s1", &all, "vm", "list"); err != nil {
 		v.t.Fatal(err)
 	}
-	if i := slices.IndexFunc(all, func(in info) bool { return in.Name == name }); i >= 0 {
+	isWanted := func(in info) bool { return in.Name == name && in.State != "not-added" && in.State != "template" }
+	if i := slices.IndexFunc(all, isWanted); i >= 0 {
 		return all[i]
 	}
 	return info{}
