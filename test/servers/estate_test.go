@@ -33,12 +33,18 @@ func (b *bed) serveSMB(t *testing.T) string {
 	return dir + "/vms"
 }
 
-// bootingVM has a boot sector that puts a letter on the screen and halts, so that it never changes its disk.
+// bootingVM has a boot sector that puts a letter on the screen and halts, so that it never changes its disk. Before that it reads more
+// than 1 MiB, because a rehearsal takes less for a firmware that has found no system.
 func bootingVM(number int) estatetest.VM {
 	m := estatetest.Filled(number, 4)
 	m.HasNIC = true
 	clear(m.Disk[:512])
-	copy(m.Disk, []byte{0xb8, byte('A' + number), 0x0e, 0x31, 0xdb, 0xcd, 0x10, 0xfa, 0xf4}) // mov ax; xor bx, bx; int 10h; cli; hlt
+	copy(m.Disk, []byte{
+		0xb9, 17, 0, // mov cx, 17
+		0xbe, 0x20, 0x7c, 0xb4, 0x42, 0xcd, 0x13, 0xe2, 0xf7, // again: mov si, packet; mov ah, 42h (extended read); int 13h; loop again
+		0xb8, byte('A' + number), 0x0e, 0x31, 0xdb, 0xcd, 0x10, 0xfa, 0xf4, // mov ax; xor bx, bx; int 10h; cli; hlt
+	})
+	copy(m.Disk[0x20:], []byte{16, 0, 127, 0, 0, 0, 0, 0x10}) // packet: the first 127 sectors to 1000h:0
 	copy(m.Disk[510:], []byte{0x55, 0xaa})
 	return m
 }

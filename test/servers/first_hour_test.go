@@ -38,7 +38,7 @@ func firstHour(t *testing.T, b *bed) {
 		default:
 			printed = b.s1.run(t, command)
 		}
-		if step[2] == "clusterctl vm start web1" {
+		if strings.HasPrefix(step[2], "clusterctl vm create web1 ") { // it also starts the VM
 			web = b.observe(t, "web1")
 		}
 	}
