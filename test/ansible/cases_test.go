@@ -116,7 +116,7 @@ func (p *play) stands(nodes int) {
 		p.t.Errorf("witness state = %q, want online: %s", s.Quorum.Witness.State, text)
 	}
 	if got := p.on("s1", "clusterctl", "placement", "show", "-o", "json"); !strings.Contains(got, `"memory_percent": 90`) ||
-		!strings.Contains(got, `"reserve": 1`) {
+		strings.Contains(got, `"memory_is_auto": true`) || !strings.Contains(got, `"reserve": 1`) {
 		p.t.Errorf("placement show = %s, want the inventory's memory limit 90 and reserve 1", got)
 	}
 }

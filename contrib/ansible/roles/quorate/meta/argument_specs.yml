@@ -71,7 +71,7 @@ argument_specs:
         type: dict
         options:
           memory:
-            description: The percentage of a server's memory, as in C(90%).
+            description: The percentage of a server's memory, as in C(90%), or C(auto).
             type: str
           processors:
             description: Virtual processors as a percentage of a server's own, as in C(400%), or C(unlimited).

@@ -16,7 +16,7 @@
   loop:
     - {of: cluster, flag: ip, to: "{{ quorate_address }}", now: "{{ quorate_now[0].address }}"}
     - {of: cluster, flag: sensitivity, to: "{{ quorate_sensitivity }}", now: "{{ quorate_now[0].sensitivity }}"}
-    - {of: placement, flag: memory, to: "{{ quorate_limits[0] }}", now: "{{ quorate_now[1].memory_percent }}%"}
+    - {of: placement, flag: memory, to: "{{ quorate_limits[0] }}", now: "{{ quorate_memory }}"}
     - {of: placement, flag: processors, to: "{{ quorate_limits[1] }}", now: "{{ quorate_cpus }}"}
     - {of: placement, flag: reserve, to: "{{ quorate_placement.reserve | default('') }}", now: "{{ quorate_now[1].reserve }}"}
     - {of: placement, flag: refuse-starts, to: "{{ quorate_refuse | lower }}", now: "{{ quorate_now[1].refuse_starts | string | lower }}"}
@@ -29,6 +29,7 @@
   delegate_to: "{{ quorate_member }}"
   vars:
     quorate_now: "{{ quorate_shown.results | map(attribute='stdout') | map('from_json') | list }}"
+    quorate_memory: "{{ 'auto' if quorate_now[1].memory_is_auto | default(false) else quorate_now[1].memory_percent ~ '%' }}"
     quorate_cpus: "{{ quorate_now[1].cpu_percent ~ '%' if quorate_now[1].cpu_percent else 'unlimited' }}"
     quorate_refuse: "{{ quorate_placement.refuse_starts | default('') }}"
     # A number without % is a percentage too.
