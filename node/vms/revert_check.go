@@ -144,7 +144,9 @@ func bootProblems(ctx context.Context, m *member.Member, g *pb.Group, folder str
 	}
 	if then.Name != "" {
 		if !slices.Equal(then.Networks, s.Networks) { // a NIC that comes back may have left its MAC address to another VM
-			if other, shared, _ := m.SharedWithOthers(vm.Place{Settings: then, Folder: folder}, g.Name); other != "" {
+			if other, shared, err := m.SharedWithOthers(vm.Place{Settings: then, Folder: folder}, g.Name); err != nil {
+				problems = append(problems, message.OfError(err))
+			} else if other != "" {
 				problems = append(problems, catalog.CheckpointIdentityTaken.With(shared, other))
 			}
 		}
