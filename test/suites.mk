@@ -47,7 +47,7 @@ suite-fuzz: deps ## run all fuzzers, for MINUTES=10 together
 
 suite-scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them; installs sshd: up to two hours
 	@.ci/packages --tests openssh-server
-	$(VERBOSE_TEST) -timeout=180m ./test/scenarios -all -run='TestScenarios/($(RUN))'
+	$(VERBOSE_TEST) -timeout=180m ./test/scenarios -all -labs=$(or $(LABS),3) -run='TestScenarios/($(RUN))'
 
 suite-pairs: lab-deps ## every ordered pair of operations on one VM, on the lab; RUN=first/second for some of them: half an hour
 	QUORATE_PAIRS=1 $(TEST) -parallel=4 -timeout=90m ./test/pairs -skip=TestEveryState -run='/$(RUN)'

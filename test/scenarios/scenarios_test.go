@@ -8,8 +8,10 @@
 package scenarios
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,11 +19,16 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"quorate/test/lab"
 	"quorate/test/stage"
 )
 
-var all = flag.Bool("all", false, "play every scenario, not just the quick ones")
+var (
+	all  = flag.Bool("all", false, "play every scenario, not just the quick ones")
+	labs = flag.Int("labs", 1, "how many labs run side by side")
+)
 
 func TestMain(m *testing.M) {
 	if os.Getenv(appendEnv) != "" {
@@ -70,61 +77,62 @@ func scenarios() []scenario {
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.
 func TestScenarios(t *testing.T) {
-	row := map[int][]scenario{}
-	var sizes []int
-	var twoPaths, pinged []scenario
+	type kindOfLab struct {
+		nodes            int
+		twoPaths, pinged bool
+	}
+	rows := map[kindOfLab][]scenario{}
+	var fresh []scenario
 	for _, sc := range scenarios() {
-		if !*all && !sc.quick {
-			continue
+		switch kind := (kindOfLab{sc.nodes, sc.twoPaths, sc.pinged}); {
+		case !*all && !sc.quick:
+		case sc.fresh:
+			fresh = append(fresh, sc)
+		default:
+			rows[kind] = append(rows[kind], sc)
 		}
-		if sc.fresh {
-			t.Run(sc.name, func(t *testing.T) {
-				var s *stage.Stage
-				if sc.holds {
-					s = stage.RaiseWith(t, sc.nodes, programsWithHolds(t))
-				} else {
-					s = stage.Raise(t, sc.nodes)
-				}
-				s.Tell("%s: %s", sc.name, sc.story)
-				sc.play(s)
-			})
-			continue
-		}
-		if sc.twoPaths {
-			twoPaths = append(twoPaths, sc)
-			continue
-		}
-		if sc.pinged {
-			pinged = append(pinged, sc)
-			continue
-		}
-		if !slices.Contains(sizes, sc.nodes) {
-			sizes = append(sizes, sc.nodes)
-		}
-		row[sc.nodes] = append(row[sc.nodes], sc)
 	}
-	for _, n := range sizes {
-		play(t, n, row[n])
+	// t.Parallel would not keep the scenarios of a row in order.
+	var running errgroup.Group
+	running.SetLimit(max(*labs, 1))
+	// The longest rows start first, so that none runs alone at the end.
+	for _, row := range slices.SortedFunc(maps.Values(rows), func(a, b []scenario) int {
+		return cmp.Or(len(b)-len(a), strings.Compare(a[0].name, b[0].name))
+	}) {
+		running.Go(func() error { play(t, row); return nil })
 	}
-	play(t, 2, twoPaths)
-	play(t, 3, pinged)
+	for _, sc := range fresh {
+		running.Go(func() error { t.Run(sc.name, sc.playAlone); return nil })
+	}
+	_ = running.Wait()
+}
+
+func (sc scenario) playAlone(t *testing.T) {
+	var s *stage.Stage
+	if sc.holds {
+		s = stage.RaiseWith(t, sc.nodes, programsWithHolds(t))
+	} else {
+		s = stage.Raise(t, sc.nodes)
+	}
+	s.Tell("%s: %s", sc.name, sc.story)
+	sc.play(s)
 }
 
 // play runs a sequence of scenarios on one cluster. It starts no lab if none of them is selected.
-func play(t *testing.T, nodes int, row []scenario) {
+func play(t *testing.T, row []scenario) {
 	var s *stage.Stage
 	for _, sc := range row {
 		ok := t.Run(sc.name, func(sub *testing.T) {
 			if s == nil && sc.twoPaths {
-				s = stage.RaiseWithTwoPaths(t, nodes)
+				s = stage.RaiseWithTwoPaths(t, sc.nodes)
 				s.Create("--portal", lab.Portal2)
 				s.Furnish()
 			} else if s == nil && sc.pinged {
-				s = stage.Raise(t, nodes)
+				s = stage.Raise(t, sc.nodes)
 				s.CreateWithGuests(stage.Machine)
 				s.Healthy()
 			} else if s == nil {
-				s = stage.Raise(t, nodes)
+				s = stage.Raise(t, sc.nodes)
 				s.Create()
 				s.Furnish()
 			}
@@ -145,6 +153,7 @@ func play(t *testing.T, nodes int, row []scenario) {
 		}
 	}
 	if s != nil {
+		defer s.Close()
 		s.Verify()
 	}
 }
