@@ -101,6 +101,8 @@ type Keeper struct {
 	stopping     bool
 	// diskFault is why the state directory cannot be written, or empty.
 	diskFault string
+	// leaderRenews is false once a round of requests to leader has failed.
+	leaderRenews bool
 
 	lapse lapse
 	// frozenAt is since when the VMs may be frozen, or 0. frozen are their names.

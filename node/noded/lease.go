@@ -3,8 +3,10 @@ package noded
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -19,16 +21,49 @@ import (
 const (
 	// maxRenewals limits the number of concurrent renewal rounds.
 	maxRenewals = 8
+	// maxSearches limits the concurrent requests to an address that is not the last leader's. clusterd keeps one for a heartbeat
+	// during an election, so the next must overlap it.
+	maxSearches = 2
 	// drainLimit is how long noded waits for I/O in progress when the node was fenced.
 	drainLimit = 300 * time.Millisecond
 	// minRenewTimeout is the shortest timeout of a renewal request.
 	minRenewTimeout = 100 * time.Millisecond
 )
 
+// leaseClient sends the requests for the lease.
+type leaseClient struct {
+	*http.Client
+	id *trust.Identity
+	// timeout is that of a request to the leader.
+	timeout time.Duration
+
+	mu       sync.Mutex
+	searches map[string]int // by address
+}
+
+func newLeaseClient(id *trust.Identity, timeout time.Duration) *leaseClient {
+	// HTTP/1.1: a cancelled request closes its connection, so that the next one does not use a dead connection. A dial outlasts its
+	// request (getConn in net/http), so without timeouts of their own all that have piled up would reach a node when it returns.
+	return &leaseClient{id: id, timeout: timeout, searches: map[string]int{}, Client: &http.Client{Transport: &http.Transport{
+		TLSClientConfig: id.ClientTLS(0, "http/1.1"), MaxIdleConnsPerHost: maxSearches, IdleConnTimeout: 10 * time.Second,
+		DialContext: (&net.Dialer{Timeout: timeout}).DialContext, TLSHandshakeTimeout: 3 * timeout,
+	}}}
+}
+
+// countSearches changes the number of requests to an address, unless that would exceed maxSearches.
+func (c *leaseClient) countSearches(addr string, change int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.searches[addr]+change > maxSearches {
+		return false
+	}
+	c.searches[addr] += change
+	return true
+}
+
 // renew requests the lease once in each heartbeat until ctx ends.
 func (k *Keeper) renew(ctx context.Context) {
-	var client *http.Client
-	var clientOf *trust.Identity
+	var client *leaseClient
 	asking := make(chan struct{}, maxRenewals)
 	for {
 		k.mu.Lock()
@@ -45,17 +80,13 @@ func (k *Keeper) renew(ctx context.Context) {
 			}
 			continue
 		}
-		if clientOf != id {
-			clientOf = id
-			// HTTP/1.1: a cancelled request closes its connection, so that the next one does not use a dead
-			// connection.
-			client = &http.Client{Transport: &http.Transport{
-				TLSClientConfig: id.ClientTLS(0, "http/1.1"), MaxIdleConnsPerHost: 2, IdleConnTimeout: 10 * time.Second,
-			}}
+		if timeout := max(conf.lease()/3, minRenewTimeout); client == nil || client.id != id || client.timeout != timeout {
+			client = newLeaseClient(id, timeout)
 		}
 		select {
 		case asking <- struct{}{}:
-			k.work.Go(func() { defer func() { <-asking }(); k.renewOnce(ctx, client, *conf) })
+			current := client
+			k.work.Go(func() { defer func() { <-asking }(); k.renewOnce(ctx, current, *conf) })
 		default: // all rounds are still waiting for responses
 		}
 		select {
@@ -67,46 +98,59 @@ func (k *Keeper) renew(ctx context.Context) {
 	}
 }
 
-// renewOnce requests the lease from the leader, or from every node if the leader is unknown.
-func (k *Keeper) renewOnce(ctx context.Context, client *http.Client, conf config) {
-	ctx, cancel := context.WithTimeout(ctx, max(conf.lease()/3, minRenewTimeout))
+// renewOnce requests the lease from the last leader, and searches for another one if that has failed before.
+func (k *Keeper) renewOnce(ctx context.Context, client *leaseClient, conf config) {
+	k.mu.Lock()
+	leader, search := k.leader, !k.leaderRenews
+	k.mu.Unlock()
+	asked := leader
+	if search {
+		asked = conf.LeasePeers
+		k.searchLeader(ctx, client, conf, leader)
+	}
+	ctx, cancel := context.WithTimeout(ctx, client.timeout)
 	defer cancel()
-	k.mu.Lock()
-	leader := k.leader
-	k.mu.Unlock()
-	if len(leader) == 0 {
-		k.renewAtAll(ctx, client, conf, conf.LeasePeers)
-		return
-	}
-	if k.renewAtAll(ctx, client, conf, leader) {
-		return
-	}
-	k.mu.Lock()
-	if slices.Equal(k.leader, leader) {
-		k.leader = nil
-	}
-	k.mu.Unlock()
-}
-
-// renewAtAll sends the request to every address concurrently, so that the loss of one network causes no
-// delay. It reports whether the lease was granted.
-func (k *Keeper) renewAtAll(ctx context.Context, client *http.Client, conf config, addrs []string) bool {
-	done := make(chan bool, len(addrs))
-	for _, p := range addrs {
-		go func() { done <- k.renewAt(ctx, client, conf, p) }()
+	// All addresses are asked concurrently, so that the loss of one network causes no delay.
+	done := make(chan bool, len(leader))
+	for _, addr := range leader {
+		go func() { done <- k.renewAt(ctx, client, conf, addr, asked) }()
 	}
 	granted := false
-	for range addrs {
+	for range leader {
 		granted = <-done || granted
 	}
-	return granted
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !granted && slices.Equal(k.leader, leader) {
+		k.leaderRenews = false
+	}
 }
 
-// renewAt requests the lease from one clusterd, and follows its redirection to the leader.
-func (k *Keeper) renewAt(ctx context.Context, client *http.Client, conf config, addr string) bool {
+// searchLeader requests the lease at every address but the last leader's, without waiting. A request lasts for as long as its
+// response could be of use: a further or a cancelled one costs both sides a TLS handshake, and those of all nodes would keep an
+// overloaded cluster overloaded.
+func (k *Keeper) searchLeader(ctx context.Context, client *leaseClient, conf config, leader []string) {
+	for _, addr := range conf.LeasePeers {
+		if slices.Contains(leader, addr) || !client.countSearches(addr, 1) {
+			continue
+		}
+		k.work.Go(func() {
+			defer client.countSearches(addr, -1)
+			ctx, cancel := context.WithTimeout(ctx, max(conf.lease(), minRenewTimeout))
+			defer cancel()
+			k.renewAt(ctx, client, conf, addr, conf.LeasePeers)
+		})
+	}
+}
+
+// renewAt requests the lease from one clusterd, and follows its redirection to a leader that is not asked anyway.
+func (k *Keeper) renewAt(ctx context.Context, client *leaseClient, conf config, addr string, asked []string) bool {
 	sent := k.o.Clock()
 	r, err := k.sendRenew(ctx, client, conf, addr)
 	if err == nil && !r.Granted && r.LeaderAddr != "" && r.LeaderAddr != addr {
+		if slices.Contains(asked, r.LeaderAddr) {
+			return false // the leader's own reason is the better one
+		}
 		addr = r.LeaderAddr
 		sent = k.o.Clock()
 		r, err = k.sendRenew(ctx, client, conf, addr)
@@ -122,7 +166,7 @@ func (k *Keeper) renewAt(ctx context.Context, client *http.Client, conf config, 
 	return false
 }
 
-func (k *Keeper) sendRenew(ctx context.Context, client *http.Client, conf config, addr string) (*keeperpb.RenewResponse, error) {
+func (k *Keeper) sendRenew(ctx context.Context, client *leaseClient, conf config, addr string) (*keeperpb.RenewResponse, error) {
 	c := keeperpbconnect.NewLeaseServiceClient(client, "https://"+addr)
 	k.mu.Lock()
 	fault := k.diskFault
@@ -174,7 +218,7 @@ func (k *Keeper) handleGrant(conf config, addr string, sent time.Duration, r *ke
 	if k.leader = r.LeaderAddrs; len(k.leader) == 0 {
 		k.leader = []string{addr}
 	}
-	k.refusal = ""
+	k.refusal, k.leaderRenews = "", true
 	if k.state == waiting {
 		k.state, k.reason = active, ""
 		k.admitServicesLocked()

@@ -1,10 +1,13 @@
 package noded
 
 import (
+	"context"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -54,6 +57,41 @@ func TestLeaseIsRenewedWhileANetworkIsCut(t *testing.T) {
 	wait.For(t, "it has asked for some leases long", func() bool { return asked() >= enough })
 	if st := n.fetchStatus(); st.State != string(active) || st.Lapse != nil {
 		t.Fatalf("status with one network cut = %v, want active and no lapse", st)
+	}
+}
+
+type renewFunc func(context.Context) *keeperpb.RenewResponse
+
+func (f renewFunc) Renew(
+	ctx context.Context, _ *connect.Request[keeperpb.RenewRequest],
+) (*connect.Response[keeperpb.RenewResponse], error) {
+	return connect.NewResponse(f(ctx)), nil
+}
+
+// TestSearchForALeaderNeedsFewHandshakes checks that a node without a lease adds no load to nodes that are slow already.
+func TestSearchForALeaderNeedsFewHandshakes(t *testing.T) {
+	r := newRig(t)
+	n := r.start(1, 1)
+	r.leader.set(r.leader.refused, 1, true)
+	var connections, redirections atomic.Int64
+	count := func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			connections.Add(1)
+		}
+	}
+	hanging := r.serveLeases(renewFunc(func(ctx context.Context) *keeperpb.RenewResponse { <-ctx.Done(); return nil }), count)
+	follower := r.serveLeases(renewFunc(func(context.Context) *keeperpb.RenewResponse {
+		redirections.Add(1)
+		return &keeperpb.RenewResponse{LeaderAddr: hanging}
+	}), nil)
+	_, err := n.api.Configure(background, connect.NewRequest(&keeperpb.ConfigureRequest{
+		ClusterId: "cluster1", NodeId: 1, NodeName: "s1", NodeEpoch: 1, LeasePeers: []string{hanging, follower}, LeaseMs: leaseMs,
+		HeartbeatMs: heartbeatMs,
+	}))
+	must(t, err)
+	wait.For(t, "the follower was asked ten times", func() bool { return redirections.Load() >= 10 })
+	if got := connections.Load(); got == 0 || got > maxSearches {
+		t.Errorf("the node that hangs got %d connections, want 1 to %d", got, maxSearches)
 	}
 }
 

@@ -140,16 +140,21 @@ func newRig(t *testing.T) *rig {
 		leader: &leader{silent: map[uint64]bool{}, refused: map[uint64]bool{}, asked: map[uint64]int{}},
 	}
 	r.leader.lease.Store(leaseMs)
+	r.peer = r.serveLeases(r.leader, nil)
+	return r
+}
+
+// serveLeases starts the lease service of a clusterd, and returns its address. observe may be nil.
+func (r *rig) serveLeases(service keeperpbconnect.LeaseServiceHandler, observe func(net.Conn, http.ConnState)) string {
 	id := r.identity(9)
 	mux := http.NewServeMux()
-	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(r.leader))
+	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(service))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	s := &http.Server{Handler: mux, ErrorLog: zap.NewStdLog(zap.NewNop())}
+	must(r.t, err)
+	s := &http.Server{Handler: mux, ErrorLog: zap.NewStdLog(zap.NewNop()), ConnState: observe}
 	go func() { _ = s.Serve(tls.NewListener(l, id.ServerTLS("http/1.1"))) }()
-	t.Cleanup(func() { _ = s.Close() })
-	r.peer = l.Addr().String()
-	return r
+	r.t.Cleanup(func() { _ = s.Close() })
+	return l.Addr().String()
 }
 
 // newRigWithShortLease is for tests that wait until a lease has expired.

@@ -77,7 +77,7 @@ func (k *Keeper) configure(c config) error {
 	k.conf = &c
 	if !same || c.NodeEpoch != old.NodeEpoch {
 		k.forgetLeasesLocked()
-		k.leader = nil
+		k.leader, k.leaderRenews = nil, false
 		k.enterEpochLocked()
 	}
 	k.log.Info("configured", zap.Uint64("node", c.NodeID), zap.Uint64("epoch", c.NodeEpoch), zap.Strings("peers", c.LeasePeers))
