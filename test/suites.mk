@@ -45,7 +45,7 @@ suite-with-servers: ## the tests that need sshd, PostgreSQL, Postfix, Samba, Ope
 suite-fuzz: deps ## run all fuzzers, for MINUTES=10 together
 	@test/fuzz $(or $(MINUTES),10)
 
-suite-scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them; installs sshd: up to two hours
+suite-scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them, LABS=3 at once; installs sshd
 	@.ci/packages --tests openssh-server
 	$(VERBOSE_TEST) -timeout=180m ./test/scenarios -all -labs=$(or $(LABS),3) -run='TestScenarios/($(RUN))'
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"quorate/test/lab/box"
@@ -32,8 +33,13 @@ func earlyStartCuts() []scenario {
 	}
 }
 
+// building keeps labs that start together from compiling the same packages side by side.
+var building sync.Mutex
+
 // programsWithHolds returns a directory of the scenario's own, because all labs with the same programs share their holds.
 func programsWithHolds(t *testing.T) string {
+	building.Lock()
+	defer building.Unlock()
 	bin := t.TempDir()
 	if out, err := exec.Command("go", "build", "-tags", "holds", "-o", bin+"/", "quorate/cmd/...").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v: %s", err, out)

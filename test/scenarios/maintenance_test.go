@@ -99,11 +99,11 @@ func maintenanceScenarios() []scenario {
 		},
 		{
 			name: "cluster-shut-down", story: "a cluster with ten VMs is shut down and loses its power; afterwards all continue in their order",
-			nodes: 2, fresh: true, play: clusterShutDown,
+			nodes: 2, fresh: true, crowded: true, play: clusterShutDown,
 		},
 		{
 			name: "controlled-by-tag", story: "ten VMs are restarted, reset, paused, saved and migrated by their tags, and a clusterd dies",
-			nodes: 2, fresh: true, play: controlledByTag,
+			nodes: 2, fresh: true, crowded: true, play: controlledByTag,
 		},
 		{
 			name: "disarmed", story: "the VM's node loses power while the cluster is disarmed: nothing is started until the cluster is rearmed, " +

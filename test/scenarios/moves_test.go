@@ -145,7 +145,7 @@ func migrationScenarios() []scenario {
 		},
 		{
 			name: "node-emptied", story: "twenty VMs migrate, two at a time, off the node that coordinates their volume", nodes: 2, fresh: true,
-			play: migrateTwentyVMs,
+			crowded: true, play: migrateTwentyVMs,
 		},
 		{
 			name: "move-target-dies", story: "the target loses power during a migration; the VM stays on the source", nodes: 2,

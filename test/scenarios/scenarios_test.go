@@ -56,6 +56,8 @@ type scenario struct {
 	quick bool
 	// fresh scenarios get their own lab, without a cluster or VM.
 	fresh bool
+	// crowded scenarios are fresh ones whose VMs leave no CPU time for another lab.
+	crowded bool
 	// twoPaths scenarios have two storage networks, and share their own cluster.
 	twoPaths bool
 	// pinged scenarios share their own cluster of three nodes, whose VM is a stage.Guest. Each waits for a healthy cluster itself.
@@ -82,10 +84,12 @@ func TestScenarios(t *testing.T) {
 		twoPaths, pinged bool
 	}
 	rows := map[kindOfLab][]scenario{}
-	var fresh []scenario
+	var fresh, crowded []scenario
 	for _, sc := range scenarios() {
 		switch kind := (kindOfLab{sc.nodes, sc.twoPaths, sc.pinged}); {
 		case !*all && !sc.quick:
+		case sc.crowded:
+			crowded = append(crowded, sc)
 		case sc.fresh:
 			fresh = append(fresh, sc)
 		default:
@@ -105,6 +109,9 @@ func TestScenarios(t *testing.T) {
 		running.Go(func() error { t.Run(sc.name, sc.playAlone); return nil })
 	}
 	_ = running.Wait()
+	for _, sc := range crowded {
+		t.Run(sc.name, sc.playAlone)
+	}
 }
 
 func (sc scenario) playAlone(t *testing.T) {

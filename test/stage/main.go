@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/test/kit/priority"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 	"quorate/test/lab/guest"
@@ -63,5 +64,6 @@ func RunTests(m *testing.M, interval time.Duration, buildFlags ...string) int {
 		return 1
 	}
 	image = img.Path
+	priority.Raise()
 	return m.Run()
 }
