@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"go.uber.org/zap"
@@ -64,7 +65,12 @@ const (
 	opForget, opBatchForget  = 2, 42
 	opRead, opWrite, opFsync = 15, 16, 20
 	opReadDir, opReadDirPlus = 28, 44
+	opInterrupt              = 36
 )
+
+// interruptPause is the wait before an interrupt is returned to the kernel, which repeats it at once (Documentation/filesystems/fuse.rst,
+// "Interrupting filesystem operations"). go-fuse returns it for a started transfer, and that of a held VM waits for the whole outage.
+const interruptPause = 100 * time.Millisecond
 
 // message is the first n bytes of a buffer.
 type message struct {
@@ -143,8 +149,8 @@ func (s *server) worker(m message) {
 
 // handleRequest executes a request. If send is set and the request has a response, it sends the response.
 func (s *server) handleRequest(request []byte, send bool) error {
-	size := smallSize
-	if op := binary.NativeEndian.Uint32(request[inOpcode:]); op == opRead || op == opReadDir || op == opReadDirPlus {
+	size, op := smallSize, binary.NativeEndian.Uint32(request[inOpcode:])
+	if op == opRead || op == opReadDir || op == opReadDirPlus {
 		size = outHeader + int(binary.NativeEndian.Uint32(request[inReadSize:]))
 	}
 	buffer := getBuffer(size)
@@ -156,6 +162,8 @@ func (s *server) handleRequest(request []byte, send bool) error {
 		return nil
 	case !failure.Ok():
 		return s.send(fillHeader(out[:outHeader], request, failure))
+	case op == opInterrupt && n > 0:
+		time.Sleep(interruptPause)
 	}
 	return s.send(out[:n])
 }
