@@ -103,9 +103,7 @@ func (k *Keeper) renewOnce(ctx context.Context, client *leaseClient, conf config
 	k.mu.Lock()
 	leader, search := k.leader, !k.leaderRenews
 	k.mu.Unlock()
-	asked := leader
 	if search {
-		asked = conf.LeasePeers
 		k.searchLeader(ctx, client, conf, leader)
 	}
 	ctx, cancel := context.WithTimeout(ctx, client.timeout)
@@ -113,7 +111,7 @@ func (k *Keeper) renewOnce(ctx context.Context, client *leaseClient, conf config
 	// All addresses are asked concurrently, so that the loss of one network causes no delay.
 	done := make(chan bool, len(leader))
 	for _, addr := range leader {
-		go func() { done <- k.renewAt(ctx, client, conf, addr, asked) }()
+		go func() { done <- k.renewAt(ctx, client, conf, addr, leader) }()
 	}
 	granted := false
 	for range leader {
