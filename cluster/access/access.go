@@ -20,11 +20,17 @@ import (
 // callersOf returns the allowed callers of a procedure, such as /quorate.api.v1.ClusterService/Status. known
 // is false if there is no such procedure.
 func callersOf(procedure string) (allowed *accesspb.Callers, known bool) {
-	name := strings.Replace(strings.TrimPrefix(procedure, "/"), "/", ".", 1)
-	d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
-	method, is := d.(protoreflect.MethodDescriptor)
-	if err != nil || !is {
+	method := methodOf(procedure)
+	if method == nil {
 		return nil, false
 	}
 	return proto.GetExtension(method.Options(), accesspb.E_Allow).(*accesspb.Callers), true
+}
+
+// methodOf returns the description of a procedure, or nil.
+func methodOf(procedure string) protoreflect.MethodDescriptor {
+	name := strings.Replace(strings.TrimPrefix(procedure, "/"), "/", ".", 1)
+	d, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
+	method, _ := d.(protoreflect.MethodDescriptor)
+	return method
 }

@@ -1,13 +1,16 @@
 package access
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	_ "quorate/cluster/api/apipb"
+	"quorate/cluster/api/apipb/apipbconnect"
 	_ "quorate/node/noded/keeperpb"
 )
 
@@ -42,5 +45,34 @@ func TestEveryRPCSaysWhoMayCallIt(t *testing.T) {
 	})
 	if count < 100 {
 		t.Errorf("found %d RPCs, want at least 100", count)
+	}
+}
+
+type deadlineRecorder struct {
+	http.ResponseWriter
+	isLifted bool
+}
+
+func (r *deadlineRecorder) SetReadDeadline(at time.Time) error {
+	r.isLifted = at.IsZero()
+	return nil
+}
+
+func TestOnlyAllowedStreamsMayBeReadWithoutLimit(t *testing.T) {
+	for _, c := range []struct {
+		procedure string
+		role      Role
+		want      bool
+	}{
+		{apipbconnect.ClusterServiceMediaAddProcedure, Administrator, true},
+		{apipbconnect.ClusterServiceMediaAddProcedure, Stranger, false},
+		{apipbconnect.ClusterServiceStatusProcedure, Administrator, false},
+	} {
+		w := &deadlineRecorder{ResponseWriter: httptest.NewRecorder()}
+		guard := Guard(http.NotFoundHandler(), func(*http.Request) (Caller, error) { return Caller{Role: c.role}, nil })
+		guard.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.procedure, nil))
+		if w.isLifted != c.want {
+			t.Errorf("%s as %v: the deadline was lifted: %v, want %v", c.procedure, c.role, w.isLifted, c.want)
+		}
 	}
 }

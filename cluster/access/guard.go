@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -44,6 +45,10 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 			caller.For = passedOnFor(r.Header)
 			caller.ForUser = r.Header.Get(userHeader) != ""
 			caller.Owner = r.Header.Get(ownerHeader) != ""
+		}
+		if methodOf(procedure).IsStreamingClient() {
+			// A port that is open to strangers limits the time for a request, which would end an upload or a screen.
+			_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 		}
 		services.ServeHTTP(w, r.WithContext(withCaller(r.Context(), caller)))
 	})
