@@ -86,6 +86,18 @@ func TestUnreadVMMayUseAnyFile(t *testing.T) {
 	}
 }
 
+func TestVMOnAnotherNodesOwnDisksMayUseASharedImage(t *testing.T) {
+	a, _ := agentWithVMs(t, 1)
+	image := filepath.Join(a.MediaOn("Volume1").Folder, "base.qcow2")
+	if err := a.Unused(image); err != nil {
+		t.Fatalf("Unused = %v for an image that no VM names, want nil", err)
+	}
+	a.DB.View(func(s *pb.State) { s.Volumes["Own"] = &pb.Volume{Name: "Own", LocalNode: "s2"} })
+	if err := a.Unused(image); !catalog.VMsOfVolumesUnknown.Is(rpcerr.TextOf(err)) {
+		t.Errorf("beside a volume that only s2 can read, Unused = %v, want a refusal that names it", err)
+	}
+}
+
 func TestVMOnALostVolumeKeepsItsIdentity(t *testing.T) {
 	a, _ := agentWithVMs(t, 1)
 	original := a.Machines()["vm0"]

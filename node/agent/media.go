@@ -230,14 +230,24 @@ func (a *Agent) InstallFrom(spec *vm.Spec, r *apipb.VmCreateRequest, root bool) 
 func (a *Agent) Unused(path string) error {
 	by, incomplete := a.FileUsers("")
 	importing := ""
-	a.DB.View(func(s *pb.State) { importing = cluster.ImportingFrom(s, path) })
+	var elsewhere []string // the local volumes of other nodes, whose VMs reach an image on a shared volume
+	a.DB.View(func(s *pb.State) {
+		importing = cluster.ImportingFrom(s, path)
+		if home := s.Volumes[vm.VolumeOf(a.Server.Opt.StorageDir, path)]; home != nil && !cluster.IsLocal(home) {
+			elsewhere = slices.DeleteFunc(slices.Sorted(maps.Keys(s.Volumes)), func(name string) bool {
+				return cluster.IsMeantFor(s.Volumes[name], s.Nodes[a.ID.NodeID])
+			})
+		}
+	})
 	switch names := by[path]; {
 	case importing != "":
 		return rpcerr.Refused(catalog.ImageBeingCopied.Err(importing, path))
 	case len(names) > 0:
 		return rpcerr.Refused(catalog.ImageInUse.Err(path, message.ListOf(names, ", "), names[0]))
+	case incomplete != nil:
+		return incomplete
 	}
-	return incomplete
+	return refusalForUnread(elsewhere)
 }
 
 // withoutUnreachableISO ejects the ISO image of a starting VM if the image is on a different volume that this

@@ -202,8 +202,11 @@ func CheckImageRemoval(ctx context.Context, m *member.Member, path string) error
 		return rpcerr.Refused(catalog.ImageBeingCopied.Err(importing, path))
 	}
 	image, stored := depend.Object{Kind: depend.Image, Name: path}, ReadStoredNeeds(ctx, m)
-	if err := RefuseNeeded(image, depend.UsersOf(stored.Others, image)); err != nil || len(stored.unreadable) == 0 {
+	if err := RefuseNeeded(image, depend.UsersOf(stored.Others, image)); err != nil {
 		return err
+	}
+	if len(stored.unreadable) == 0 {
+		return m.Agent.Unused(path) // which refuses if the settings or disks of a VM could not be read
 	}
 	return rpcerr.Refused(catalog.ImageMaybeInUse.Err(message.ListOf(stored.unreadable, ", "), path))
 }
