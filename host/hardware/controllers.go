@@ -17,6 +17,9 @@ const ArrayUnchecked = "array-unchecked"
 // maxMembers is that of smartctl's cciss,N.
 const maxMembers = 128
 
+// maxMissing is how many numbers in a row without a disk end the search. A failing disk may not respond.
+const maxMissing = 4
+
 // mirrorCard matches the models under which the mirrors of boot cards appear. They have the drivers of plain disks.
 var mirrorCard = regexp.MustCompile(`(?i)BOSS|NS204|M\.2 VD|Marvell Raid VD`)
 
@@ -62,11 +65,13 @@ func (s Server) smartArrayMembers(ctx context.Context, smartctl string, disks []
 			continue
 		}
 		hosts = append(hosts, host)
-		for n := range maxMembers {
+		for n, missing := 0, 0; n < maxMembers && missing < maxMissing; n++ {
 			deviceType := fmt.Sprint("cciss,", n)
 			if report, err := readSMART(ctx, smartctl, diskKey{s, disk.device, deviceType}); err != nil || report.Serial == "" {
-				break
+				missing++
+				continue
 			}
+			missing = 0
 			members = append(members, localDisk{Name: disk.Name + " " + deviceType, device: disk.device, deviceType: deviceType})
 		}
 	}

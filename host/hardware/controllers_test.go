@@ -9,6 +9,7 @@ func TestSmartArrayIsUncheckedAndItsDisksAreWatched(t *testing.T) {
 	f.tool("smartctl", `case "$*" in
 *cciss,0*) echo '{"scsi_model_name":"SAS","serial_number":"A","scsi_error_counter_log":{"write":{"total_uncorrected_errors":4}}}';;
 *cciss,1*) [ -e pulled ] && echo '{}' || echo '{"scsi_model_name":"SAS","serial_number":"B"}';;
+*cciss,2*) echo '{"scsi_model_name":"SAS","serial_number":"C"}';;
 *) echo '{}';;
 esac`)
 	want := []Finding{
