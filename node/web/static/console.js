@@ -265,7 +265,7 @@ for (const kind of ["keydown", "pointerdown", "wheel"]) {
 }
 
 // A new cluster, a new backup schedule and a search in the record get the time zone of the user.
-const zone = document.querySelector("form:not(:has([role=alert])) #f-zone")
+const zone = document.querySelector("form:not(:has([role=alert])) #f-zone:is([type=hidden], :has(~ [data-picker=zone]))")
 if (zone instanceof HTMLInputElement && !zone.value) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone
 
 // The key "/" focuses the search field: the list's filter, if the page has one.

@@ -105,7 +105,7 @@ document.addEventListener("submit", async event => {
   try {
     const response = await (form.method === "get" ? fetch(`${path}?${body}`) : fetch(path, { method: "POST", body }))
     const page = new DOMParser().parseFromString(await response.text(), "text/html")
-    const confirmation = page.querySelector("main form.form")
+    const confirmation = page.querySelector("main form.form[action='/wizard']")
     if (confirmation) {
       question.replaceChildren(confirmation)
       question.showModal()

@@ -143,10 +143,14 @@ var setCluster = kit.Wizard{
 	Title: "Change the cluster", Intro: "If you change the address, open the console at the new one afterwards.",
 	Back: kit.BackTo("/settings"),
 	Fields: func(a kit.Request, _ kit.Input) ([]kit.Field, error) {
+		zone := kit.TimeZoneField(a.Status.Cluster.TimeZone)
+		if zone.Value == "" {
+			zone.Picker = "" // which would choose one, also for a user who changes something else
+		}
 		return []kit.Field{
 			{Name: "name", Label: "Name", Kind: "text", Must: true, Value: a.Status.Cluster.Name},
 			{Name: "ip", Label: "Address", Hint: "One of the nodes has it. Empty: none.", Kind: "text", Value: a.Status.Cluster.Address},
-			kit.TimeZoneField(a.Status.Cluster.TimeZone),
+			zone,
 			{
 				Name: "sensitivity", Label: "Sensitivity", Hint: "How soon a silent node is declared failed.", Kind: "choice",
 				Options: append([]kit.Option{{Text: a.T("as it is")}}, a.WordOptions("fast", "normal", "wan")...),
