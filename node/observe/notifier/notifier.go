@@ -160,7 +160,9 @@ func (n *Notifier) retryDeferred(ctx context.Context, t *pb.NotifyTarget, m *not
 		if !sleepOrWake(ctx, nil, n.pauseAfter(attempt)) {
 			return
 		}
-		last = Deliver(ctx, t, m)
+		if last = Deliver(ctx, t, m); last != nil && !last.reachedSome && !last.loginRefused && len(last.deferred) == 0 {
+			last.deferred = t.Mail.To // the attempt failed before the server answered for them
+		}
 	}
 }
 
