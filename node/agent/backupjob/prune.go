@@ -96,9 +96,12 @@ func (r *Runner) pruneAndArchive(ctx context.Context, job Job, stored bool) {
 		return
 	}
 	check := &pb.BackupCheck{Point: job.Point}
-	if err := r.Data.Archive(ctx, t, job.directory()); err == nil {
+	switch err := r.Data.Archive(ctx, t, job.directory()); {
+	case err == nil:
 		r.emitEvent(ctx, job.Machine, catalog.BackupArchived.With(t.Archive.Url, job.Machine, job.Point))
-	} else if ctx.Err() == nil {
+	case ctx.Err() != nil:
+		return
+	default:
 		r.emitEvent(ctx, job.Machine, catalog.BackupNotArchived.With(job.Machine, t.Archive.Url, message.OfError(err)))
 		check.Fault, check.CodedFault = messagepb.Split(message.OfError(err))
 	}
