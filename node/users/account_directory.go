@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/names"
 	"quorate/cluster/rules/depend"
 	"quorate/internal/catalog"
+	"quorate/internal/lockout"
 	"quorate/internal/message"
 	"quorate/internal/rpcerr"
 	"quorate/node/member"
@@ -78,7 +79,7 @@ func proposeForDirectory(
 
 // withLDAP calls use with a connection to a directory.
 func withLDAP(ctx context.Context, d *pb.UserDirectory, use func(*ldap.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
+	ctx, cancel := context.WithTimeout(lockout.Asked(ctx), directoryTimeout)
 	defer cancel()
 	conn, err := ldap.Connect(ctx, d)
 	if err == nil {
