@@ -69,6 +69,9 @@ func DrillObstacle(s *pb.State, node uint64, now time.Time) message.Text {
 	if DrillVolume(s) == "" {
 		return catalog.DrillNeedsVolume.With()
 	}
+	if s.Nodes[node].GetPower().GetStayOff() {
+		return catalog.DrillLeavesOff.With()
+	}
 	for _, t := range s.Claims {
 		if t.Node == node || t.Operation == opDrill && LastDrill(s).GetTask() == t.Id {
 			return catalog.DrillEndsTask.With(TaskTitle(t))

@@ -20,8 +20,9 @@ func withDrill(t *testing.T) (*db, uint64) {
 
 func TestDrillIsRefusedUnlessTheLossIsHarmless(t *testing.T) {
 	for want, spoil := range map[string]func(*pb.State){
-		"s2":     func(s *pb.State) { s.Nodes[2].Unmonitored = true },
-		"volume": func(s *pb.State) { s.Volumes["Volume1"].Status[2].State = "redirected" },
+		"s2":           func(s *pb.State) { s.Nodes[2].Unmonitored = true },
+		"volume":       func(s *pb.State) { s.Volumes["Volume1"].Status[2].State = "redirected" },
+		"switched off": func(s *pb.State) { s.Nodes[1].Power = &pb.PowerSwitch{StayOff: true} },
 		"sql cannot": func(s *pb.State) {
 			g := s.Groups["sql"]
 			g.Owner, g.Status.Node, g.Policy = 1, 1, &pb.GroupPolicy{Possible: []uint64{1}}

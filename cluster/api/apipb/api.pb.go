@@ -8720,7 +8720,7 @@ func (x *CreateRequest) GetTimeZone() string {
 type NodeAddRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Replace       bool                   `protobuf:"varint,7100,opt,name=replace,proto3" json:"replace,omitempty"` // each takes the place of the node with its name, which is down, and is evicted first
+	Replace       bool                   `protobuf:"varint,7100,opt,name=replace,proto3" json:"replace,omitempty"` // each takes the place of the node with its name, which is down or silent, and is evicted first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
