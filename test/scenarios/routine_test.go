@@ -82,14 +82,13 @@ func systemDisk(s *stage.Stage) {
 			s.Fatalf("%s: exit status %d: %s", line, code, out)
 		}
 	}
-	s.Create()
-	stopDaemons(s, "s1", "clusterd", "noded")
+	stopDaemons(s, "s1", "clusterd", "noded") // in a cluster, this loss and the two below would put s1 in quarantine
 	sh("mkdir /run/was && cp -a /var/lib/quorate/. /run/was/ && mount -t tmpfs -o size=96m,mode=700 tmpfs /var/lib/quorate && " +
 		"cp -a --sparse=never /run/was/. /var/lib/quorate/ && rm -r /run/was")
 	s.StartDaemon("s1", "noded")
 	s.StartDaemon("s1", "clusterd")
 	s.Answers("s1")
-	awaitNodeState(s, "s1", "up")
+	s.Create()
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add")
 	s.Must("s1", "vm", "create", stage.Machine, "--disk-size", "16MiB", "--memory", "64MiB") // no guest has to boot
