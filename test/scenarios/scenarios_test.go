@@ -86,13 +86,14 @@ func TestScenarios(t *testing.T) {
 	rows := map[kindOfLab][]scenario{}
 	var fresh, crowded []scenario
 	for _, sc := range scenarios() {
-		switch kind := (kindOfLab{sc.nodes, sc.twoPaths, sc.pinged}); {
+		switch {
 		case !*all && !sc.quick:
 		case sc.crowded:
 			crowded = append(crowded, sc)
 		case sc.fresh:
 			fresh = append(fresh, sc)
 		default:
+			kind := kindOfLab{sc.nodes, sc.twoPaths, sc.pinged}
 			rows[kind] = append(rows[kind], sc)
 		}
 	}
