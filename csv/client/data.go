@@ -168,8 +168,8 @@ func (c *Client) commit(in *inode, h pinnedRange, off, to int64) error {
 
 // lowerStale discards cached data that turned out to be wrong, so that the lease is requested again.
 func (in *inode) lowerStale() {
-	in.segs, in.attr = nil, nil
-	in.mode = csv.None
+	in.forgetExtents()
+	in.attr, in.mode = nil, csv.None
 }
 
 func (c *Client) growTo(ino uint64, size int64) error {

@@ -32,6 +32,7 @@ func (c *Client) Open(ino uint64) error {
 	_, err := c.do(&csvpb.Request{Op: &csvpb.Request_Open{Open: &csvpb.Open{Ino: ino}}}, func(r *csvpb.Response) {
 		if r.Errno == 0 {
 			c.opens[ino]++
+			c.scheduleMapping(in)
 		}
 	}, nil)
 	return err

@@ -19,6 +19,9 @@ type inode struct {
 	// stale means that attr must be requested again, although the lease is still valid.
 	stale bool
 	segs  extentCache
+	// mapped is a block before which segs has no gap, and mapping identifies the fetching of the rest, if that is under way.
+	mapped  uint64
+	mapping *time.Timer
 	// names caches the lookups in a directory, with 0 for a missing name. The entries are valid as long as
 	// attr is.
 	names map[string]uint64
@@ -93,6 +96,7 @@ func (c *Client) cacheResponse(r *csvpb.Response) {
 		in.segs.set(volume.Extent{File: e.File, N: e.N, Phys: e.Phys, Written: e.Written})
 	}
 	in.applyPending()
+	c.scheduleMapping(in)
 }
 
 // markStale marks attributes as stale after an operation of this node has changed them.
@@ -109,7 +113,7 @@ func (in *inode) lower(mode csv.Mode) {
 	in.mode = min(in.mode, mode)
 	if in.mode == csv.None {
 		in.attr, in.names = nil, nil
-		in.segs = nil
+		in.forgetExtents()
 	}
 }
 

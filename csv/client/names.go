@@ -161,6 +161,7 @@ func (c *Client) CreateOpen(m *csvpb.Create) (*csvpb.Inode, error) {
 		}
 		if r.Errno == 0 && r.Inode != nil {
 			c.opens[r.Inode.Ino]++
+			c.scheduleMapping(c.inodeLocked(r.Inode.Ino))
 		}
 	}, nil)
 	if err != nil {
