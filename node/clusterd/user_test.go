@@ -156,9 +156,11 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 }
 
 // connectionWasClosed reports whether a call ended without a response. Connect 1.21 gives EPIPE and ECONNRESET the code Canceled
-// (wrapIfContextError in its error.go).
+// (wrapIfContextError in its error.go), and a response without its body the code of its HTTP status (validateResponse in
+// protocol_connect.go).
 func connectionWasClosed(err error) bool {
-	return connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
+	lacksBody := connect.CodeOf(err) == connect.CodePermissionDenied && !connect.IsWireError(err)
+	return lacksBody || connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // TestExpiredCertificateIsRefused checks that an expired certificate is refused with a remedy, also on an
