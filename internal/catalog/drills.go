@@ -29,7 +29,7 @@ var (
 	DrillNeedsAll    = phrase("drill-needs-all", "{node} is not in service")
 	DrillNeedsVolume = phrase("drill-needs-volume", "it needs a shared volume that all nodes reach directly")
 	DrillNeedsCalm   = phrase("drill-needs-calm", "the cluster is disarmed, or is being updated or shut down")
-	DrillLeavesOff   = phrase("drill-leaves-off", "its fence agent is set to leave it switched off")
+	DrillLeavesOff   = phrase("drill-leaves-off", "its fence agent leaves it switched off: choose another node, or set the agent without --stay-off")
 	DrillEndsQuorum  = phrase("drill-ends-quorum", "the cluster would lose its quorum, or wait for its witness")
 	DrillStrands     = phrase("drill-strands", "{name:vm} cannot leave that node: {cause}")
 	DrillEndsTask    = phrase("drill-ends-task", "{task} must end first")

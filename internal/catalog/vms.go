@@ -90,6 +90,8 @@ var (
 	ImageMaybeInUse = phrase("image-maybe-in-use",
 		"VMs on {unknown} may use {path}, and their settings cannot be read now: see `{action}`",
 		"csv list")
+	ImageMaybeInUseOnNode = phrase("image-maybe-in-use-on-node",
+		"VMs on {volume} may use {path}, and only {node} can read their settings: run this command there")
 	ResumeDiskStillFails = phrase("resume-disk-still-fails",
 		"the disk of {vm} still fails: QEMU has paused it again ({status:word})")
 	SaveFailed     = phrase("save-failed", "save {vm}: {cause}")

@@ -93,7 +93,7 @@ func TestVMOnAnotherNodesOwnDisksMayUseASharedImage(t *testing.T) {
 		t.Fatalf("Unused = %v for an image that no VM names, want nil", err)
 	}
 	a.DB.View(func(s *pb.State) { s.Volumes["Own"] = &pb.Volume{Name: "Own", LocalNode: "s2"} })
-	if err := a.Unused(image); !catalog.VMsOfVolumesUnknown.Is(rpcerr.TextOf(err)) {
+	if err := a.Unused(image); !catalog.ImageMaybeInUseOnNode.Is(rpcerr.TextOf(err)) {
 		t.Errorf("beside a volume that only s2 can read, Unused = %v, want a refusal that names it", err)
 	}
 }

@@ -230,13 +230,15 @@ func (a *Agent) InstallFrom(spec *vm.Spec, r *apipb.VmCreateRequest, root bool) 
 func (a *Agent) Unused(path string) error {
 	by, incomplete := a.FileUsers("")
 	importing := ""
-	var elsewhere []string // the local volumes of other nodes, whose VMs reach an image on a shared volume
+	var elsewhere error // VMs on the local volume of another node reach an image on a shared volume
 	a.DB.View(func(s *pb.State) {
 		importing = cluster.ImportingFrom(s, path)
 		if home := s.Volumes[vm.VolumeOf(a.Server.Opt.StorageDir, path)]; home != nil && !cluster.IsLocal(home) {
-			elsewhere = slices.DeleteFunc(slices.Sorted(maps.Keys(s.Volumes)), func(name string) bool {
-				return cluster.IsMeantFor(s.Volumes[name], s.Nodes[a.ID.NodeID])
-			})
+			for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
+				if v := s.Volumes[name]; !cluster.IsMeantFor(v, s.Nodes[a.ID.NodeID]) {
+					elsewhere = rpcerr.Refused(catalog.ImageMaybeInUseOnNode.Err(name, path, v.LocalNode))
+				}
+			}
 		}
 	})
 	switch names := by[path]; {
@@ -244,10 +246,10 @@ func (a *Agent) Unused(path string) error {
 		return rpcerr.Refused(catalog.ImageBeingCopied.Err(importing, path))
 	case len(names) > 0:
 		return rpcerr.Refused(catalog.ImageInUse.Err(path, message.ListOf(names, ", "), names[0]))
-	case incomplete != nil:
-		return incomplete
+	case elsewhere != nil:
+		return elsewhere
 	}
-	return refusalForUnread(elsewhere)
+	return incomplete
 }
 
 // withoutUnreachableISO ejects the ISO image of a starting VM if the image is on a different volume that this

@@ -205,8 +205,9 @@ func CheckImageRemoval(ctx context.Context, m *member.Member, path string) error
 	if err := RefuseNeeded(image, depend.UsersOf(stored.Others, image)); err != nil {
 		return err
 	}
-	if len(stored.unreadable) == 0 {
-		return m.Agent.Unused(path) // which refuses if the settings or disks of a VM could not be read
+	// Unused also refuses if the settings or disks of a VM could not be read.
+	if err := m.Agent.Unused(path); len(stored.unreadable) == 0 || catalog.ImageMaybeInUseOnNode.Is(rpcerr.TextOf(err)) {
+		return err
 	}
 	return rpcerr.Refused(catalog.ImageMaybeInUse.Err(message.ListOf(stored.unreadable, ", "), path))
 }
