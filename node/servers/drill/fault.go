@@ -138,11 +138,11 @@ func portalsOf(ctx context.Context, s *pb.State, node uint64) (addresses []netip
 
 // witness watches the probe guest's process on a silent node. When the SAN is back, it tries a write that the fence must prevent.
 func witness(m *member.Member, s *pb.State, asked, sanReturns time.Time) *apipb.DrillFaultResponse {
-	seen, guest := &apipb.DrillFaultResponse{Witnessed: true}, s.Groups[cluster.LastDrill(s).Probe]
-	pid := 0
+	guest, pid := s.Groups[cluster.LastDrill(s).Probe], 0
 	if machine := m.Agent.Machine(guest.GetName()); machine != nil {
 		pid = machine.PID()
 	}
+	seen := &apipb.DrillFaultResponse{Witnessed: pid != 0}
 	for ; time.Now().Before(sanReturns); time.Sleep(pollInterval) {
 		if canExecute(pid) {
 			seen.RanMs = time.Since(asked).Milliseconds()

@@ -261,7 +261,8 @@ const ranTwice = "the guest ran on two nodes at once"
 // judgeSilence compares what the silent node has seen with the time after which the guest's second copy was heard.
 func judgeSilence(seen *apipb.DrillFaultResponse, secondAfter time.Duration) []*pb.DrillLine {
 	if !seen.Witnessed {
-		return []*pb.DrillLine{judged("two copies", false, "", "not checked, because clusterd was restarted on the silent node")}
+		return []*pb.DrillLine{judged("two copies", false, "",
+			"not checked, because the silent node did not find the guest's process, or its clusterd was restarted")}
 	}
 	ran := time.Duration(seen.RanMs) * time.Millisecond
 	lines := []*pb.DrillLine{
