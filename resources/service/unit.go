@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Unit is a service that systemd runs (systemd.service(5)).
@@ -28,7 +29,8 @@ func (u Unit) systemctl(ctx context.Context, args ...string) error {
 
 // state is systemd's state of the unit.
 func (u Unit) state(ctx context.Context) (map[string]string, error) {
-	return u.Host.Systemd.show(ctx, u.Name, "LoadState", "LoadError", "ActiveState", "SubState", "Result", "ExecMainStatus", "InvocationID")
+	return u.Host.Systemd.show(ctx, u.Name,
+		"Id", "LoadState", "LoadError", "ActiveState", "SubState", "Result", "ExecMainStatus", "InactiveExitTimestamp")
 }
 
 // Start asks systemd to start the unit, and returns when systemd reports that it is running.
@@ -54,13 +56,22 @@ func (u Unit) Start(ctx context.Context) error {
 	return unseen
 }
 
-// withJournal adds the unit's last output from the journal to an error.
+// journalLimit is how long the report of a failure waits for journald.
+const journalLimit = 3 * time.Second
+
+// withJournal adds the unit's last output from the journal to an error. It selects by time, because a line that journald reads after the
+// unit has ended has no invocation ID (client_context_read_invocation_id in systemd's journald-context.c).
 func (u Unit) withJournal(ctx context.Context, err error, p map[string]string) error {
-	if id := p["InvocationID"]; id != "" {
-		const lines = "2"
-		text, _ := u.Host.Systemd.Run(ctx, "journalctl", "--quiet", "--no-pager", "--output=cat", "--lines="+lines, "_SYSTEMD_INVOCATION_ID="+id)
-		if text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }), "; "); text != "" {
-			return fmt.Errorf("%w: %s", err, text)
+	if started := p["InactiveExitTimestamp"]; started != "" {
+		ctx, cancel := context.WithTimeout(ctx, journalLimit)
+		defer cancel()
+		_, _ = u.Host.Systemd.Run(ctx, "journalctl", "--sync")
+		// Without --reverse, systemd before 254 prints the first lines since that time (its issue 26657).
+		text, _ := u.Host.Systemd.Run(ctx, "journalctl", "--quiet", "--no-pager", "--output=cat", "--reverse", "--lines=2",
+			"--since="+started, "_SYSTEMD_UNIT="+p["Id"])
+		if lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }); len(lines) > 0 {
+			slices.Reverse(lines)
+			return fmt.Errorf("%w: %s", err, strings.Join(lines, "; "))
 		}
 	}
 	return err

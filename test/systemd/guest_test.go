@@ -123,7 +123,7 @@ var units = map[string]string{
 	"table.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/busybox touch /run/table\n" +
 		"ExecStop=/bin/busybox rm /run/table\n",
 	"once.service":   "[Service]\nType=oneshot\nExecStart=/bin/true\n",
-	"broken.service": "[Service]\nType=notify\nExecStart=/bin/busybox sh -c 'echo no such database; exit 4'\n",
+	"broken.service": "[Service]\nType=notify\nExecStart=/bin/busybox sh -c 'echo a; echo b; echo no such database; exit 4'\n",
 	// This unit starts slowly, and notifies systemd when it is ready.
 	"slow.service": "[Service]\nExecStartPre=/bin/busybox sh -c 'touch /run/begins; while ! test -e /run/go; do sleep 0.05; done'\n" +
 		"ExecStart=/bin/busybox sh -c 'touch /run/ran; exec sleep 100000'\n",

@@ -209,7 +209,7 @@ func startAndStop(t *testing.T) {
 	out, _ := run("/usr/bin/clusterctl", "group", "start", "db")
 	until(t, "it is told why it does not start", func() bool {
 		out, _ = run("/usr/bin/clusterctl", "resource", "list", "db")
-		return strings.Contains(out, "no such database")
+		return strings.Contains(out, "b; no such database")
 	})
 	t.Log(out)
 	ctl(t, "group", "stop", "db")
