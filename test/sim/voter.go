@@ -147,8 +147,11 @@ func (v *voter) poke() {
 // step queues a raft message for the voter.
 func (v *voter) step(m *raftpb.Message, generation uint64) {
 	v.do(func() {
-		if err := v.v.Step(m, generation); errors.Is(err, consensus.ErrOutdated) {
+		switch err := v.v.Step(m, generation); {
+		case errors.Is(err, consensus.ErrOutdated):
 			v.err = err
+		case errors.Is(err, consensus.ErrLostEntries): // no simulated disk loses what it has acknowledged
+			v.c.n.w.fail("raft", "%s: voter %d: %v", v.c.n.name, m.GetTo(), err)
 		}
 	})
 }
