@@ -209,8 +209,14 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	out, err := changes.Run(ctx, h, l.folder, m, changes.RemoveDisk{Disk: "disk1", Delete: true}, anything)
-	if err != nil || len(out.Waits) != 1 || !strings.Contains(out.Why, "has not released") || !strings.Contains(out.Why, "kept") {
-		t.Errorf("RemoveDisk on a paused guest = %+v, %v; want one pending change with \"has not released\" and \"kept\"", out, err)
+	if _, missing := os.Stat(filepath.Join(l.folder, "disk1.raw")); !errors.Is(err, changes.ErrRefused) || missing != nil {
+		t.Errorf("deleting the disk of a paused guest = %+v, %v, and its file: %v; want a refusal that keeps the file", out, err, missing)
+	}
+	ctx, cancel = context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	out, err = changes.Run(ctx, h, l.folder, m, changes.RemoveDisk{Disk: "disk1"}, anything)
+	if err != nil || len(out.Waits) != 1 || !strings.Contains(out.Why, "has not released") {
+		t.Errorf("RemoveDisk on a paused guest = %+v, %v; want one pending change with \"has not released\"", out, err)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw" {
 		t.Errorf("disks of the VM = %s, want disk0.raw disk1.raw", got)
