@@ -19,7 +19,7 @@ type inode struct {
 	// stale means that attr must be requested again, although the lease is still valid.
 	stale bool
 	segs  extentCache
-	// mapped is a block before which segs has no gap, and mapping identifies the fetching of the rest, if that is under way.
+	// mapped is a block before which segs has no gap, and mapping identifies the fetching of the rest, if that is in progress.
 	mapped  uint64
 	mapping *time.Timer
 	// names caches the lookups in a directory, with 0 for a missing name. The entries are valid as long as
