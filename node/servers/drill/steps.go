@@ -262,7 +262,7 @@ const ranTwice = "the guest ran on two nodes at once"
 func judgeSilence(seen *apipb.DrillFaultResponse, secondAfter time.Duration) []*pb.DrillLine {
 	if !seen.Witnessed {
 		return []*pb.DrillLine{judged("two copies", false, "",
-			"not checked, because the silent node did not find the guest's process, or its clusterd was restarted")}
+			"not checked, because the silent node did not find the guest's process, or its clusterd was restarted: run the drill again")}
 	}
 	ran := time.Duration(seen.RanMs) * time.Millisecond
 	lines := []*pb.DrillLine{
