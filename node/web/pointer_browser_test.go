@@ -50,7 +50,7 @@ func bootWithTablet(t *testing.T, dir string) *vm.Machine {
 	must(err)
 	s.Kernel = k.Image
 	s.Initrd = filepath.Join(dir, "dc", "initrd")
-	s.Append = "console=ttyS0 quiet"
+	s.Append = minivm.BootParameters
 	must(k.Write(s.Initrd, minivm.Initrd{Modules: []string{"xhci_pci", "usbhid", "hid_generic"}, Script: pointerScript}))
 	host, err := vm.NewHost(vm.Options{RunDir: filepath.Join(dir, "run"), Accel: vm.AccelTCG})
 	must(err)

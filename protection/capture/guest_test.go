@@ -54,7 +54,7 @@ func newGuest(t *testing.T) *lab {
 	run(t, "mkfs.ext4", "-q", filepath.Join(l.folder, "files.raw"))
 	l.settings.Kernel = k.Image
 	l.settings.Initrd = filepath.Join(l.folder, "initrd")
-	l.settings.Append = "console=ttyS0 quiet"
+	l.settings.Append = minivm.BootParameters
 	l.settings.GuestAgent = true
 	modules := []string{"virtio_pci", "virtio_blk", "virtio_scsi", "virtio_console", "ahci", "sd_mod", "crc32c_generic", "ext4"}
 	must(t, k.Write(l.settings.Initrd, minivm.Initrd{Modules: modules, Files: files.All, Script: guestScript}))

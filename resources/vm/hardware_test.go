@@ -40,7 +40,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 	s.Disks = append(s.Disks, second)
 	s.Kernel = k.Image
 	s.Initrd = initrd
-	s.Append = "console=ttyS0 quiet"
+	s.Append = minivm.BootParameters
 	h := newHost(t, runDir(t))
 	m, err := h.Start(t.Context(), s, folder)
 	if err != nil {

@@ -122,7 +122,7 @@ func backupAttach(s *stage.Stage) {
 	s.Check(kernel.Write(initrd, minivm.Initrd{Modules: modules, Script: labelReader}))
 	const vm = "files"
 	s.Must("s1", "vm", "create", vm, "--memory", "256MiB", "--disk-size", "16MiB")
-	const boot = "kernel: kernel\ninitrd: initrd\nappend: console=ttyS0 quiet"
+	const boot = "kernel: kernel\ninitrd: initrd\nappend: " + minivm.BootParameters
 	s.Sh("s1", fmt.Sprintf("cd %s && cp %s kernel && cp %s initrd && echo '%s' >>files.yaml", diskFile(vm, ""), kernel.Image, initrd, boot))
 	s.Must("s1", "vm", "add", vm)
 	writeLabel(s, vm, "disk0.raw", "first")

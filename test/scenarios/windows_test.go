@@ -326,7 +326,7 @@ while date > /mnt/now; do echo "the guest writes"; sleep 0.3; done`,
 	}))
 	s.Check(exec.Command("mkfs.ext4", "-q", image, "16M").Run())
 	s.Must("s1", "vm", "create", dc, "--image", image, "--memory", "256MiB")
-	mustSh(s, fmt.Sprintf(`printf 'kernel: %s\ninitrd: %s\nappend: console=ttyS0 quiet\n' >> dc/dc.yaml`, k.Image, initrd))
+	mustSh(s, fmt.Sprintf(`printf 'kernel: %s\ninitrd: %s\nappend: %s\n' >> dc/dc.yaml`, k.Image, initrd, minivm.BootParameters))
 	s.Must("s1", "vm", "add", dc)
 }
 

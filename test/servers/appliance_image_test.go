@@ -29,7 +29,8 @@ rm -r "$parts"`
 
 // applianceArguments also leave out drivers that only slow down an emulated boot.
 func applianceArguments(t *testing.T) string {
-	return emulationArguments(t) + ",bochs,vga16fb,drm,ahci,psmouse,pcspkr,i2c_i801,lpc_ich,intel_rapl_msr,cfg80211 cryptomgr.notests"
+	return emulationArguments(t) + ",bochs,vga16fb,drm,ahci,psmouse,pcspkr,i2c_i801,lpc_ich,intel_rapl_msr,cfg80211" +
+		" cryptomgr.notests no_timer_check"
 }
 
 func signingKey(t *testing.T, owner string) string {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"quorate/host/qemu/qmp"
+	"quorate/test/lab/minivm"
 )
 
 // server is one emulated server. Its emulator exits at each reset, so that the next boot gets a hardware clock
@@ -62,8 +63,8 @@ func emulationArguments(t *testing.T) string {
 }
 
 func (s *server) kernelArguments(t *testing.T) string {
-	return fmt.Sprintf("root=/dev/vda rw console=ttyS0 quiet %s systemd.ssh_auto=no systemd.hostname=%s systemd.machine_id=%032x %s",
-		emulationArguments(t), s.name, s.number, s.bed.variant())
+	return fmt.Sprintf("root=/dev/vda rw %s %s systemd.ssh_auto=no systemd.hostname=%s systemd.machine_id=%032x %s",
+		minivm.BootParameters, emulationArguments(t), s.name, s.number, s.bed.variant())
 }
 
 func (s *server) eraseDisk(t *testing.T) {

@@ -79,7 +79,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 		return err
 	}
 	b.settings.Kernel, b.settings.Initrd = kernel.Image, b.path("initrd")
-	b.settings.Append = "console=ttyS0 quiet"
+	b.settings.Append = minivm.BootParameters
 	script := fmt.Sprintf("until [ -b /dev/vda ]; do sleep 0.1; done; /bin/writer random /dev/vda %d %d", b.dataMiB, b.rate)
 	if err := kernel.Write(b.settings.Initrd,
 		minivm.Initrd{Modules: []string{"virtio_pci", "virtio_blk"}, Files: files.All, Script: script}); err != nil {

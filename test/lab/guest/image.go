@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"quorate/test/lab/minivm"
 )
 
 // Packages are the Debian packages that must be installed for Build.
@@ -74,7 +76,7 @@ const quickBoot = " cryptomgr.notests noreplace-smp nokaslr edd=off" +
 
 // cmdline is the kernel's command line.
 func (o Options) cmdline() string {
-	line := "console=ttyS0 quiet loglevel=3 panic=5 mitigations=off random.trust_cpu=on tsc=unstable init_on_free=1" + quickBoot
+	line := minivm.BootParameters + " loglevel=3 panic=5 mitigations=off random.trust_cpu=on tsc=unstable init_on_free=1" + quickBoot
 	if o.HotMiB > 0 {
 		line += fmt.Sprintf(" quorate.dirty=%d quorate.hot=%d", o.DirtyMiB, o.HotMiB)
 	}

@@ -22,6 +22,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// BootParameters begin the command line of an emulated Linux. Without no_timer_check, the kernel panics if a busy host
+// delays QEMU's timer during its test (Linux, arch/x86/kernel/apic/io_apic.c, timer_irq_works).
+const BootParameters = "console=ttyS0 quiet no_timer_check"
+
 // Kernel describes an unpacked kernel package.
 type Kernel struct {
 	// Image is the kernel's file, and Modules the directory of its modules.
@@ -173,7 +177,7 @@ func Missing() error {
 // The caller adds devices.
 func (k Kernel) Args(initrd string, memoryMiB int) []string {
 	// With autogroups, a daemon in a session of its own starves beside a test of raised priority (sched(7), "The autogroup feature").
-	const parameters = "console=ttyS0 quiet panic=-1 mitigations=off noautogroup "
+	const parameters = BootParameters + " panic=-1 mitigations=off noautogroup "
 	return []string{
 		"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",
 		"-machine", "q35", "-cpu", "max", "-accel", "tcg", "-m", fmt.Sprint(memoryMiB),

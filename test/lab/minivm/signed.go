@@ -43,7 +43,7 @@ func (k Kernel) SignedDisk(ctx context.Context, cache, path, initrd string) erro
 	}
 	const size = 64 << 20
 	config := path + ".cfg"
-	text := "set timeout=0\nmenuentry linux {\n linux /vmlinuz console=ttyS0 quiet\n initrd /initrd\n}\n"
+	text := "set timeout=0\nmenuentry linux {\n linux /vmlinuz " + BootParameters + "\n initrd /initrd\n}\n"
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
