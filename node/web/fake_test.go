@@ -301,7 +301,7 @@ func (f *fake) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRe
 	f.change(func(s *apipb.StatusResponse) {
 		s.Groups = append(s.Groups, &apipb.GroupInfo{Name: r.Msg.Name, Type: "vm", State: "offline"})
 	})
-	return connect.NewResponse(&apipb.VmCreateResponse{Volume: r.Msg.Volume}), nil
+	return connect.NewResponse(&apipb.VmCreateResponse{Volume: r.Msg.Volume, CloudInit: r.Msg.CloudInit != nil}), nil
 }
 
 func (f *fake) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error) {

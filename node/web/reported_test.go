@@ -190,7 +190,7 @@ var flagWithValue = regexp.MustCompile(` --([a-z][a-z0-9-]*)(=\S+| '[^']*'| [^-\
 
 // changedFlags returns the flags that only one of two commands has, or has with this value.
 func changedFlags(before, after string) []string {
-	if strings.HasPrefix(before, after+"\n") { // a field that only omits the last steps does not stand for their flags
+	if strings.HasPrefix(before, after+" &&\n") { // a field that only omits the last steps does not stand for their flags
 		return nil
 	}
 	balance := map[[2]string]int{}

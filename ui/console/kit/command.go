@@ -77,8 +77,13 @@ func (c Command) When(condition bool, words ...string) Command {
 // And adds flags that were put together separately.
 func (c Command) And(flags Command) Command { return slices.Concat(c, flags) }
 
-// Then adds another command. Either may be empty.
+// Then adds a command that runs only if the previous one has succeeded, as the steps of a form do. Either may be empty.
 func (c Command) Then(next Command) Command {
+	return c.When(len(c) > 0 && len(next) > 0, "&&").Also(next)
+}
+
+// Also adds a command that does not depend on the previous one. Either may be empty.
+func (c Command) Also(next Command) Command {
 	return c.When(len(c) > 0 && len(next) > 0, lineBreak).And(next)
 }
 

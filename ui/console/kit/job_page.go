@@ -96,7 +96,7 @@ var cancelJob = Wizard{
 			return Plan{}, i18n.Fault("this node runs no such task of yours that can be cancelled")
 		}
 		return Plan{
-			Title: a.T("Cancel this task?"), Facts: []Fact{{a.T("Form"), a.T(j.Title)}}, Command: j.command.Then(Command{"^C"}),
+			Title: a.T("Cancel this task?"), Facts: []Fact{{a.T("Form"), a.T(j.Title)}}, Command: j.command.Also(Command{"^C"}),
 			Previews: []Work{},
 			Run: func(context.Context, Service, func(i18n.Phrase)) (Outcome, error) {
 				j.cancel()

@@ -87,7 +87,7 @@ func (f selectionForm) prepare(a kit.Request, in kit.Input) (kit.Plan, error) {
 		p.Facts = append(p.Facts, kit.Fact{Name: g.Name, Text: s.says})
 		if s.run != nil {
 			count++
-			p.Command = p.Command.Then(s.command)
+			p.Command = p.Command.Also(s.command)
 		}
 	}
 	if count == 0 {
