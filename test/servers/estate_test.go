@@ -132,7 +132,7 @@ func (o *owner) addSource() {
 
 func (o *owner) rehearseAll(count int) {
 	o.Press("Rehearse…")
-	o.set("watch-for", "2s", "at-once", "2")
+	o.set("watch-for", "8s", "at-once", "2") // after 2 s, a guest of an emulated server has not reached its boot sector
 	o.Press("Next")
 	o.succeeds("Begin the rehearsal?")
 	o.Press("Do it")
