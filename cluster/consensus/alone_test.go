@@ -48,6 +48,10 @@ func TestWitnessAloneVotes(t *testing.T) {
 		if err := propose(g.up[2], 8, 5*time.Second); err != nil {
 			t.Fatal(err)
 		}
+		// Propose waits only for the replica that proposed.
+		if err := g.up[1].Barrier(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 		if got := g.lists[1].all(); !slices.Equal(got, []uint64{7, 8}) {
 			t.Fatalf("commands applied on node 1 = %v, want [7 8]", got)
 		}
