@@ -16,17 +16,25 @@ func powerCut(t *testing.T, b *bed) {
 	app.check(t, b.s1, 2)
 }
 
-// armWatchdog makes noded use the watchdog until its next start. The device keeps real time, so it leaves the slow server little margin.
-func (s *server) armWatchdog(t *testing.T) {
-	s.run(t, "echo 'watchdog: /dev/watchdog' >>/etc/quorate/noded.yaml && systemctl reload noded")
-	s.await(t, "grep -x active /sys/class/watchdog/watchdog0/state")
+// The watchdogs of a server, by their names in /dev.
+const (
+	// emulatedWatchdog keeps real time. So it resets the slow server if one pet is missed, where noded allows for three.
+	emulatedWatchdog = "watchdog0"
+	// softWatchdog keeps the server's time. It exists after `modprobe softdog`.
+	softWatchdog = "watchdog1"
+)
+
+// armWatchdog makes noded use a watchdog until its next start.
+func (s *server) armWatchdog(t *testing.T, device string) {
+	s.run(t, "echo 'watchdog: /dev/"+device+"' >>/etc/quorate/noded.yaml && systemctl reload noded")
+	s.await(t, "grep -x active /sys/class/watchdog/"+device+"/state")
 	s.run(t, "sed -i /^watchdog/d /etc/quorate/noded.yaml && sync /etc/quorate/noded.yaml /etc/quorate")
 }
 
 // watchdog checks that the watchdog device resets a server whose noded hangs.
 func watchdog(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s2)
-	b.s2.armWatchdog(t)
+	b.s2.armWatchdog(t, emulatedWatchdog)
 	app.check(t, b.s1, 1)
 
 	monitor := b.s2.monitor(t)

@@ -20,7 +20,8 @@ func switchOff(t *testing.T, b *bed) {
 	guests := map[*server]*guest{b.s1: b.observe(t, "web"), b.s2: app}
 	t.Cleanup(func() { b.s1.try("systemctl reload noded") }) // which disarms its watchdog
 	for s := range guests {
-		s.armWatchdog(t)
+		s.run(t, "modprobe softdog")
+		s.armWatchdog(t, softWatchdog)
 	}
 	pids, before := map[*server]string{}, map[*server]reply{}
 	for s, g := range guests {
@@ -43,7 +44,7 @@ func switchOff(t *testing.T, b *bed) {
 			t.Errorf("the process of %s is %s, want %s as before the outage", g.name, pid, pids[s])
 		}
 		g.checkClocks(t, s, before[s])
-		s.run(t, "grep -x active /sys/class/watchdog/watchdog0/state")
+		s.run(t, "grep -x active /sys/class/watchdog/"+softWatchdog+"/state")
 	}
 
 	b.s2.cutPower(t)
