@@ -2,7 +2,11 @@ package noded
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"time"
 
 	"go.uber.org/zap"
@@ -30,6 +34,8 @@ const (
 	shutdownChecks = 50
 	// watchdogRetry is the time between attempts to open an unavailable device.
 	watchdogRetry = 5 * time.Second
+	// armedWatchdogFile is the file in the run directory with the path of the device that a noded has started and not stopped.
+	armedWatchdogFile = "watchdog"
 )
 
 // watchdogState is the state of the watchdog as noded knows it.
@@ -48,6 +54,9 @@ func watchdogTimeout(lease, heartbeat time.Duration) time.Duration {
 // watchdog keeps the device from resetting the node as long as the node is healthy. It begins when
 // the node is in a cluster, and ends with ctx.
 func (k *Keeper) watchdog(ctx context.Context) {
+	if err := k.disarmFormerWatchdog(); err != nil {
+		k.log.Error("the watchdog of the previous noded could not be stopped: it may reset the node", zap.Error(err))
+	}
 	if k.o.Watchdog == "" {
 		return
 	}
@@ -64,6 +73,9 @@ func (k *Keeper) watchdog(ctx context.Context) {
 		}
 		w, err := k.o.OpenWatchdog(k.o.Watchdog)
 		if err == nil {
+			if err := os.WriteFile(k.armedWatchdog(), []byte(k.o.Watchdog), 0o600); err != nil {
+				k.log.Warn("cannot save the watchdog's path for the next noded", zap.Error(err))
+			}
 			k.pet(ctx, w)
 			return
 		}
@@ -75,17 +87,49 @@ func (k *Keeper) watchdog(ctx context.Context) {
 	}
 }
 
+func (k *Keeper) armedWatchdog() string { return filepath.Join(k.o.RunDir, armedWatchdogFile) }
+
+// disarmFormerWatchdog stops a device that the previous noded has left running and that is no longer configured. Nobody would pet it.
+func (k *Keeper) disarmFormerWatchdog() error {
+	device, err := os.ReadFile(k.armedWatchdog())
+	if errors.Is(err, fs.ErrNotExist) || err == nil && string(device) == k.o.Watchdog {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	w, err := k.o.OpenWatchdog(string(device))
+	if err != nil {
+		return err
+	}
+	return k.disarm(w)
+}
+
+func (k *Keeper) disarm(w Watchdog) error {
+	if err := w.Disarm(); err != nil {
+		return err
+	}
+	_ = os.Remove(k.armedWatchdog()) // otherwise the next noded stops the device once more
+	return nil
+}
+
 // pet pets the watchdog until ctx ends, except while resetReason reports a danger. Afterwards it disarms the
 // device, unless the danger persists.
 func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 	var wanted time.Duration
 	var is watchdogState
+	var skipped bool
 	for ctx.Err() == nil {
 		k.mu.Lock()
 		want := watchdogTimeout(k.conf.lease(), k.conf.heartbeat())
 		k.mu.Unlock()
 		var err error
-		if is.fault = k.resetReason(); is.fault == "" {
+		// A single check can fall into the moment between the end of a lease and the hold of the VMs, or before the takeover in a reload.
+		danger := k.resetReason()
+		if is.fault = ""; skipped {
+			is.fault = danger
+		}
+		if skipped = danger != ""; !skipped {
 			if want != wanted {
 				is.timeout, err = w.SetTimeout(want)
 				wanted = want
@@ -113,7 +157,7 @@ func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 		k.log.Error("noded stops without stopping the watchdog, which will reset the node", zap.String("reason", why))
 		return
 	}
-	if err := w.Disarm(); err != nil {
+	if err := k.disarm(w); err != nil {
 		k.log.Error("the watchdog could not be stopped: it will reset the node", zap.Error(err))
 	}
 }

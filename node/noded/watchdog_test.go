@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
 	"quorate/test/kit/wait"
 )
 
@@ -148,6 +151,63 @@ func TestWatchdogIsDisarmedAfterKilledProcessesExit(t *testing.T) {
 	must(t, n.Stop(background))
 	if d.has(reset)() || !d.has(disarmed)() {
 		t.Errorf("watchdog after Stop = %+v, want it disarmed and the node not reset", d)
+	}
+}
+
+// TestWatchdogThatIsNoLongerConfiguredIsStopped checks what a noded does with the device of a predecessor that was replaced or has crashed.
+func TestWatchdogThatIsNoLongerConfiguredIsStopped(t *testing.T) {
+	_, previous, _, _ := guardedNode(t)
+	left, err := os.ReadFile(previous.armedWatchdog())
+	must(t, err)
+	for configured, wantStopped := range map[string]bool{"": true, "/dev/watchdog1": true, "/dev/watchdog": false} {
+		r := newRigWithShortLease(t)
+		dogs := map[string]*dog{"/dev/watchdog": {}, "/dev/watchdog1": {}}
+		r.adjust = func(o *Options) {
+			o.Watchdog, o.OpenWatchdog = configured, func(path string) (Watchdog, error) { return dogs[path], nil }
+			must(t, os.MkdirAll(o.RunDir, 0o700))
+			must(t, os.WriteFile(filepath.Join(o.RunDir, armedWatchdogFile), left, 0o600))
+		}
+		n := r.start(1, 1)
+		if configured != "" {
+			wait.For(t, configured+" is petted", dogs[configured].has(func(d *dog) bool { return d.pets > 0 }))
+		}
+		wait.For(t, "only a former device is stopped", dogs["/dev/watchdog"].has(func(d *dog) bool { return d.stopped == wantStopped }))
+		must(t, n.Stop(background))
+		if _, err := os.Stat(n.armedWatchdog()); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("with the watchdog %q, the file that names a running device after Stop: %v, want none", configured, err)
+		}
+	}
+}
+
+// TestWatchdogReportsNoPassingDanger checks that a danger which has ended by the next check is no fault.
+func TestWatchdogReportsNoPassingDanger(t *testing.T) {
+	r, d := newRigWithShortLease(t), &dog{}
+	var isOver atomic.Bool
+	var alarms atomic.Int32
+	r.adjust = func(o *Options) {
+		o.Watchdog, o.OpenWatchdog = "/dev/watchdog", func(string) (Watchdog, error) { return d, nil }
+		o.Log = o.Log.WithOptions(zap.Hooks(func(e zapcore.Entry) error {
+			if e.Level >= zap.ErrorLevel {
+				alarms.Add(1)
+			}
+			return nil
+		}))
+		isOver.Store(true)
+		o.disks = func() []string {
+			if isOver.Swap(true) {
+				return nil
+			}
+			return []string{"/srv/files"}
+		}
+	}
+	r.lapse(r.start(1, 1))
+	isOver.Store(false)
+	wait.For(t, "a check has seen the disk", isOver.Load)
+	pets := 0
+	d.has(func(d *dog) bool { pets = d.pets; return true })()
+	wait.For(t, "the watchdog is petted again", d.has(func(d *dog) bool { return d.pets > pets }))
+	if n := alarms.Load(); n > 0 {
+		t.Errorf("%d errors were logged, want none", n)
 	}
 }
 

@@ -18,7 +18,10 @@ func switchOff(t *testing.T, b *bed) {
 	b.deleteAfterwards(t, "web")
 	b.startOn(t, "web", b.s1)
 	guests := map[*server]*guest{b.s1: b.observe(t, "web"), b.s2: app}
-	t.Cleanup(func() { b.s1.try("systemctl reload noded") }) // which disarms its watchdog
+	t.Cleanup(func() { // noded.yaml no longer names the watchdog
+		b.s1.run(t, "systemctl reload noded")
+		b.s1.await(t, "grep -x inactive /sys/class/watchdog/"+softWatchdog+"/state")
+	})
 	for s := range guests {
 		s.run(t, "modprobe softdog")
 		s.armWatchdog(t, softWatchdog)
