@@ -126,10 +126,12 @@ func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 		var err error
 		// A single check can fall into the moment between the end of a lease and the hold of the VMs, or before the takeover in a reload.
 		danger := k.resetReason()
-		if is.fault = ""; skipped {
+		is.fault = ""
+		if skipped {
 			is.fault = danger
 		}
-		if skipped = danger != ""; !skipped {
+		skipped = danger != ""
+		if !skipped {
 			if want != wanted {
 				is.timeout, err = w.SetTimeout(want)
 				wanted = want
